@@ -39,6 +39,7 @@ type feedings struct {
 
 	reopening bool        // reopenFeeds runs
 	retry     *time.Timer // starts it again; nil = never needed
+	pauseEnd  time.Time   // see feedRefusals
 }
 
 // feeding is one subscription to a feed, which has a goroutine unless it is suspended. Guarded by the client's lock.
@@ -476,7 +477,7 @@ func (c *Conn) decideFed(ctx context.Context, page []FeedMessage, qos mqtt.QoS) 
 		v, as := c.srv.MayDeliver(context.Background(), chain,
 			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic)})
 		offers[i].verdict = (session.Verdict{Drop: v.Decision == hook.Deny, Message: as})
-		if v.Decision == hook.Deny {
+		if v.Decision == hook.Deny && !c.info.Ended() {
 			c.recordDeliveryDrop(m.Message.Topic, v)
 		}
 	}

@@ -61,7 +61,10 @@ func (c *Conn) nextSuspended(pause bool) (next *feeding) {
 	switch now := time.Now(); {
 	case next == nil:
 	case pause:
+		fs.pauseEnd = now.Add(feedRetry)
 		c.reopenAfter(fs, feedRetry)
+	case fs.pauseEnd.After(now):
+		c.reopenAfter(fs, fs.pauseEnd.Sub(now))
 	case next.retryAt.After(now):
 		c.reopenAfter(fs, next.retryAt.Sub(now))
 	default:

@@ -535,15 +535,33 @@ func NewTrusted(s *Server, name string) *Trusted {
 
 // Publish routes a message without blocking. Like a client that has read CONNACK, it lowers the QoS to
 // max_qos and clears RETAIN if retain_available is off. It returns a *Refusal for a message above the
-// limits on size and topic depth. The caller must not change m afterwards.
+// limits on size and topic depth, and for one of QoS 1 or 2 with many receivers while their tenant's commits are far behind.
+// With RETAIN that gets QoS 0 instead, as by Server.LimitFanout, which applies too. The caller must not change m afterwards.
 func (t *Trusted) Publish(now time.Time, m *mqtt.Message) error {
 	m.Owner = mqtt.Principal{} // m may be derived from the message of a client
 	if err := t.prepare(m); err != nil {
 		return err
 	}
-	t.endpoint.srv.Inject(now, nil, m, nil)
+	s := t.endpoint.srv
+	if a := s.Tenants.Of(m.Mountpoint); a != nil && m.QoS > mqtt.AtMostOnce {
+		var scratch router.Batch
+		switch {
+		case !a.FarBehind() || s.Router.Candidates(m, &scratch) < wideWill:
+			s.LimitFanout(m, &scratch)
+		case m.Retain: // the old value would stay
+			s.lowerQoS(m, errBehind)
+		default:
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			t.endpoint.noteUnstored(m, errBehind)
+			return unstored(errBehind)
+		}
+	}
+	s.Inject(now, nil, m, nil)
 	return nil
 }
+
+var errBehind = errors.New("conn: the message has many receivers, and earlier messages of their tenant are not stored yet: publish less often, or with QoS 0")
 
 // busyPause is the time between two checks of a busy store.
 const busyPause = 2 * time.Millisecond

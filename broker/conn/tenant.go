@@ -273,12 +273,17 @@ func (s *Server) ExceedsFanout(m *mqtt.Message, b *router.Batch) bool {
 	return limit > 0 && int64(s.Router.Fanout(m, b)) > limit/fanoutShare/deliveryBytes
 }
 
-// LimitFanout lowers the QoS of a will or delayed message to 0 if a publisher would be refused for the number of its receivers.
+// LimitFanout lowers the QoS of a message that has no publisher to refuse to 0, if it ExceedsFanout.
 func (s *Server) LimitFanout(m *mqtt.Message, b *router.Batch) {
 	if m.QoS > mqtt.AtMostOnce && s.ExceedsFanout(m, b) {
-		m.QoS = mqtt.AtMostOnce
-		s.Log.Warn("a will or delayed message is published with QoS 0", "mountpoint", m.Mountpoint, "client_id", m.Publisher.ClientID, "err", errFanout)
+		s.lowerQoS(m, errFanout)
 	}
+}
+
+func (s *Server) lowerQoS(m *mqtt.Message, why error) {
+	m.QoS = mqtt.AtMostOnce
+	s.Log.Warn("a will, delayed message or message of a plugin is published with QoS 0", "mountpoint", m.Mountpoint,
+		"client_id", m.Publisher.ClientID, "err", why)
 }
 
 // maxTenantPatterns bounds the search for the receivers of a tenant's message, on whichever goroutine it runs.

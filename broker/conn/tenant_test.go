@@ -274,3 +274,33 @@ func TestTenant_ParkedInput(t *testing.T) {
 		}
 	})
 }
+
+// TestTenant_WideMessageOfAScript: a script cannot be paused, and its tenant controls how often it publishes.
+func TestTenant_WideMessageOfAScript(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Set: []string{"listener.tcp.default.mountpoint=acme"}})
+		for i := range 100 {
+			c, _ := b.Connect(packet.Connect{ClientID: strconv.Itoa(i)})
+			c.Subscribe(mqtt.AtLeastOnce, "wide")
+		}
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+		script := conn.NewTrusted(b.Server, "script")
+		for _, c := range []struct {
+			uncommitted     int64
+			topic           string
+			qos             mqtt.QoS
+			retain, refused bool
+		}{
+			{1 << 30, "wide", 1, false, true},
+			{1 << 30, "wide", 1, true, false},
+			{1 << 30, "wide", 0, false, false},
+			{1 << 30, "narrow", 1, false, false},
+			{0, "wide", 1, false, false},
+		} {
+			b.Tenants.Of("acme").Uncommitted.Store(c.uncommitted)
+			if err := script.Publish(time.Now(), &mqtt.Message{Mountpoint: "acme", Topic: c.topic, QoS: c.qos, Retain: c.retain}); (err != nil) != c.refused {
+				t.Errorf("%+v: got %v", c, err)
+			}
+		}
+	})
+}

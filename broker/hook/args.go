@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"context"
 	"crypto/x509"
 	"net/netip"
 	"sync/atomic"
@@ -20,7 +21,6 @@ type Client struct {
 	Proven   bool // the user name comes from the listener or the configuration, not from the client
 	Version  mqtt.Version
 	Bridge   bool
-	ended    atomic.Bool    // placed here to avoid padding
 	Peer     netip.AddrPort // zero for Unix sockets
 	Listener *ListenerInfo  // read-only, shared between clients; nil = none, see Through
 
@@ -29,6 +29,7 @@ type Client struct {
 
 	grants atomic.Pointer[acl.Grants]
 	policy atomic.Pointer[any]
+	life   atomic.Pointer[lifetime] // nil until a call waits, or the connection ends
 	kept   atomic.Pointer[any]
 	Proof  uint64 // see Verdict.Proof; set before the client is registered
 }
@@ -61,11 +62,46 @@ func (c *Client) Network() string {
 	return ""
 }
 
+// lifetime is a context that ends with a network connection.
+type lifetime struct {
+	context.Context
+	cancel context.CancelFunc
+}
+
+func newLifetime() *lifetime {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &lifetime{ctx, cancel}
+}
+
+// endedLifetime is that of all connections that have ended.
+var endedLifetime = func() *lifetime {
+	l := newLifetime()
+	l.cancel()
+	return l
+}()
+
 // End marks the network connection as ended or refused.
-func (c *Client) End() { c.ended.Store(true) }
+func (c *Client) End() {
+	if l := c.life.Swap(endedLifetime); l != nil && l != endedLifetime {
+		l.cancel()
+	}
+}
 
 // Ended reports whether the network connection has ended.
-func (c *Client) Ended() bool { return c.ended.Load() }
+func (c *Client) Ended() bool { return c.life.Load() == endedLifetime }
+
+// WaitContext returns the context in which a hook waits for its turn, if only the connection needs its answer. That is ctx if it can be
+// cancelled or c is nil, and otherwise one without values that ends with the connection. The ledger does not count a connection
+// that has ended, so its calls must not pile up.
+func (c *Client) WaitContext(ctx context.Context) context.Context {
+	if c == nil || ctx.Done() != nil {
+		return ctx
+	}
+	if c.life.Load() == nil {
+		c.life.CompareAndSwap(nil, newLifetime())
+	}
+	return c.life.Load()
+}
 
 // Keep stores a value that a plugin derives from the client once and needs for each message. There
 // is room for one value; nil removes it. Safe for concurrent use.

@@ -44,10 +44,11 @@ const (
 	stuckCall = 2 * time.Second
 )
 
-// about says what a call is about. Both parts are zero if the hook has none.
+// about says what a call is about. Its parts are zero if the hook has none.
 type about struct {
 	client mqtt.SessionKey
-	topic  string // of the message
+	topic  string       // of the message
+	waiter *hook.Client // if the answer is of no use once its connection has ended
 }
 
 // begin takes a state of a script for the call c. It returns false if the script does not have the hook at this
@@ -59,7 +60,7 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 			return false
 		}
 		*c = call{ctx: ctx, engine: st.engine, script: s, version: v, slot: k, client: a.client, began: time.Now()}
-		c.take()
+		c.take(a.waiter)
 		if c.err == errRetired {
 			continue
 		}
@@ -87,7 +88,7 @@ func (v *version) begin(ctx context.Context, in *instance, by resources.Caller) 
 }
 
 // take gets a state, or sets c.err.
-func (c *call) take() {
+func (c *call) take(waiter *hook.Client) {
 	from, shares := c.version.poolFor(c.slot), c.client.Mountpoint != "" && c.version.onWorkers.Load()
 	if !shares {
 		c.in = from.ready()
@@ -96,10 +97,17 @@ func (c *call) take() {
 		}
 	}
 	tenant, timeout := fair.Tenant(c.engine.deps.Notifications.Hold(c.client.Mountpoint)), c.version.cfg.Load().Timeout
+	ctx := context.Background()
+	if tenant != "" {
+		ctx = waiter.WaitContext(ctx)
+	}
 	if shares && tenant != "" {
-		c.in, c.release, c.err = from.takeShare(tenant, timeout)
+		c.in, c.release, c.err = from.takeShare(ctx, tenant, timeout)
 	} else {
-		c.in, c.err = from.takeInTurn(tenant, timeout)
+		c.in, c.err = from.takeInTurn(ctx, tenant, timeout)
+	}
+	if c.err == errTimeout && ctx.Err() != nil {
+		c.err = errDisconnected
 	}
 	if waited := time.Since(c.began); c.err == nil && waited > 100*time.Microsecond {
 		c.script.stats[c.slot].Waited.Inc(waited.Microseconds())

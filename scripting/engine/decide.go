@@ -56,6 +56,9 @@ func (st stage) ask(ctx context.Context, q *question, fill func(*schema.Values),
 			}
 			continue
 		}
+		if c.err == errDisconnected {
+			return hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage, Reason: errDisconnected.Error()}
+		}
 		modified := false
 		if c.err == nil {
 			fill(c.in.Values())
@@ -89,7 +92,7 @@ func (h *Hooks) AuthOnRegister(ctx context.Context, q *hook.Register) (hook.Verd
 
 func (st stage) AuthOnRegister(ctx context.Context, r *hook.Register) (hook.Verdict, *hook.RegisterResult) {
 	answers := hook.NewAnswers(r)
-	q := question{about: about{client: r.Client.Key}, slot: slotOf(authOnRegister, r.Client), secret: r.Password, record: r.Record}
+	q := question{about: about{client: r.Client.Key, waiter: r.Client}, slot: slotOf(authOnRegister, r.Client), secret: r.Password, record: r.Record}
 	return answers.Result(st.ask(lualib.WithClient(ctx, r.Client), &q, func(v *schema.Values) { v.AuthOnRegister(answers.Request()) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict { return answers.Add(c, a.Register) }))
 }
@@ -107,7 +110,10 @@ func (st stage) AuthOnPublish(ctx context.Context, p *hook.Publish) (v hook.Verd
 		}
 	}
 	answers, modified := hook.NewAnswers(p), false
-	q := question{about: about{p.Client.Key, p.Message.Topic}, slot: slotOf(authOnPublish, p.Client), record: p.Record}
+	q := question{about: about{client: p.Client.Key, topic: p.Message.Topic}, slot: slotOf(authOnPublish, p.Client), record: p.Record}
+	if p.Will && !p.Client.Ended() { // it is part of a login
+		q.waiter = p.Client
+	}
 	v = st.ask(ctx, &q, func(v *schema.Values) { v.OnPublish(answers.Request()) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict {
 			modified = true
@@ -158,7 +164,7 @@ func (h *Hooks) OnUnsubscribe(ctx context.Context, u *hook.Unsubscribe) (hook.Ve
 // OnDeliver implements hook.OnDeliver.
 func (h *Hooks) OnDeliver(ctx context.Context, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
 	answers := hook.NewAnswers(d)
-	q := question{about: about{d.Client.Key, d.Message.Topic}, slot: slotOf(onDeliver, d.Client)}
+	q := question{about: about{client: d.Client.Key, topic: d.Message.Topic, waiter: d.Client}, slot: slotOf(onDeliver, d.Client)}
 	v := h.stage().ask(h.messageContext(ctx, d.Message), &q, func(v *schema.Values) { v.OnDeliver(answers.Request()) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict {
 			q.follow(a.Deliver.Topic)
@@ -187,7 +193,7 @@ func (h *Hooks) OnAuth(ctx context.Context, step *hook.Auth) (hook.Verdict, *hoo
 }
 
 func (st stage) OnAuth(ctx context.Context, step *hook.Auth) (v hook.Verdict, r *hook.AuthResult) {
-	q := question{about: about{client: step.Client.Key}, slot: onAuth + m5, secret: step.Data}
+	q := question{about: about{client: step.Client.Key, waiter: step.Client}, slot: onAuth + m5, secret: step.Data}
 	v = st.ask(lualib.WithClient(ctx, step.Client), &q, func(v *schema.Values) { v.OnAuth(step) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict {
 			r = a.Auth

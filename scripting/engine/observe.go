@@ -99,7 +99,7 @@ func (h *Hooks) OnPublish(p *hook.Publish) {
 	e := h.engine()
 	if k := slotOf(onPublish, p.Client); e.any(k) {
 		q := *p
-		e.notifyWith(e.observers.ctx, about{q.Client.Key, q.Message.Topic}, k, func(v *schema.Values) { v.OnPublish(&q) })
+		e.notifyWith(e.observers.ctx, about{client: q.Client.Key, topic: q.Message.Topic}, k, func(v *schema.Values) { v.OnPublish(&q) })
 	}
 }
 
@@ -112,14 +112,14 @@ func (h *Hooks) OnSubscribe(s *hook.Subscribe) {
 // OnMessageAcked implements hook.OnMessageAcked.
 func (h *Hooks) OnMessageAcked(a *hook.Ack) {
 	e, ack := h.engine(), *a
-	e.notifyWith(e.messageContext(e.observers.ctx, ack.Message), about{ack.Client.Key, ack.Message.Topic}, onMessageAcked,
+	e.notifyWith(e.messageContext(e.observers.ctx, ack.Message), about{client: ack.Client.Key, topic: ack.Message.Topic}, onMessageAcked,
 		func(v *schema.Values) { v.OnMessageAcked(&ack) })
 }
 
 // OnOfflineMessage implements hook.OnOfflineMessage.
 func (h *Hooks) OnOfflineMessage(key mqtt.SessionKey, d mqtt.Delivery, m *mqtt.Message) {
 	if e := h.engine(); e.any(onOfflineMessage) {
-		e.notifyWith(e.messageContext(e.observers.ctx, m), about{key, m.Topic}, onOfflineMessage,
+		e.notifyWith(e.messageContext(e.observers.ctx, m), about{client: key, topic: m.Topic}, onOfflineMessage,
 			func(v *schema.Values) { v.OnOfflineMessage(key, d, m) })
 	}
 }

@@ -68,9 +68,10 @@ func newPool(size, waiting int, grow func() (*instance, error)) *pool {
 
 // Errors of calls that did not get a state.
 var (
-	errBusy    = errors.New("too many calls are waiting for a Lua state; see script.max_states and num_states")
-	errTimeout = errors.New("no state became free within script.timeout")
-	errRetired = errors.New("scripting: the version was replaced") // try the new version
+	errBusy         = errors.New("too many calls are waiting for a Lua state; see script.max_states and num_states")
+	errDisconnected = errors.New("the connection has ended while its hook waited for a state")
+	errTimeout      = errors.New("no state became free within script.timeout")
+	errRetired      = errors.New("scripting: the version was replaced") // try the new version
 )
 
 // prefill creates n states ahead of demand.
@@ -169,13 +170,13 @@ func (p *pool) sizeFor(tenant string) int {
 const waitersPerTenant = 2
 
 // takeInTurn is take for the call of a tenant, "" = none. Its further calls wait outside the queue, so they neither fill it nor
-// delay the calls of others.
-func (p *pool) takeInTurn(tenant string, timeout time.Duration) (*instance, error) {
+// delay the calls of others. That wait also ends with ctx.
+func (p *pool) takeInTurn(ctx context.Context, tenant string, timeout time.Duration) (*instance, error) {
 	if tenant == "" {
 		return p.take("", timeout)
 	}
 	deadline := time.Now().Add(timeout)
-	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	release, err := p.tenants.Take(ctx, tenant, waitersPerTenant)
 	if err != nil {
@@ -187,14 +188,14 @@ func (p *pool) takeInTurn(tenant string, timeout time.Duration) (*instance, erro
 
 // takeShare is takeInTurn for a call that may block. A tenant gets three quarters of the states for those, and at least one. Unless
 // there is an error, the caller calls release after it has returned the state.
-func (p *pool) takeShare(tenant string, timeout time.Duration) (in *instance, release func(), err error) {
+func (p *pool) takeShare(ctx context.Context, tenant string, timeout time.Duration) (in *instance, release func(), err error) {
 	deadline := time.Now().Add(timeout)
-	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	if release, err = p.holders.Take(ctx, tenant, max(1, p.sizeFor(tenant)*3/4)); err != nil {
 		return nil, nil, errTimeout
 	}
-	if in, err = p.takeInTurn(tenant, time.Until(deadline)); err != nil {
+	if in, err = p.takeInTurn(ctx, tenant, time.Until(deadline)); err != nil {
 		release()
 		return nil, nil, err
 	}

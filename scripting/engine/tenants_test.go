@@ -62,7 +62,7 @@ func TestPool_TenantDoesNotFillTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(1, 10, func() (*instance, error) { return new(instance), nil })
 		use := func(tenant string) error {
-			in, err := p.takeInTurn(tenant, 5*time.Second)
+			in, err := p.takeInTurn(t.Context(), tenant, 5*time.Second)
 			if err == nil {
 				<-time.After(time.Second)
 				p.put(in)
@@ -84,7 +84,7 @@ func TestPool_TenantLeavesAState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(4, 10, func() (*instance, error) { return new(instance), nil })
 		for i, tenant := range []string{"acme", "acme", "acme", "acme", "beta"} {
-			if _, _, err := p.takeShare(tenant, time.Second); (err != nil) != (i == 3) {
+			if _, _, err := p.takeShare(t.Context(), tenant, time.Second); (err != nil) != (i == 3) {
 				t.Errorf("call %d: %v", i, err)
 			}
 		}
@@ -267,9 +267,34 @@ func TestPool_TenantWithoutRoomLeavesAState(t *testing.T) {
 		p.stateBytes, p.uncharged = 100, 4
 		_ = p.prefill(4)
 		for i, tenant := range []string{"acme", "acme", "acme", "acme", "beta"} {
-			if _, _, err := p.takeShare(tenant, time.Second); (err != nil) != (i == 3) {
+			if _, _, err := p.takeShare(t.Context(), tenant, time.Second); (err != nil) != (i == 3) {
 				t.Errorf("call %d: %v", i, err)
 			}
+		}
+	})
+}
+
+func TestPool_LoginStopsWaitingWithItsConnection(t *testing.T) {
+	_, tenants := tenantPool(0)
+	r := startTenants(t, Deps{Notifications: tenants}, "a.lua", `hooks = { auth_on_register = function() return true end }`)
+	v := (*r.scripts.Load())[0].current.Load()
+	v.onWorkers.Store(true)
+	synctest.Test(t, func(t *testing.T) {
+		p := v.poolFor(authOnRegister)
+		in, release, err := p.takeShare(t.Context(), "acme", time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer release()
+		defer p.put(in)
+		c, began := &hook.Client{Key: acme.Key, Version: mqtt.V311}, time.Now()
+		go func() {
+			<-time.After(time.Second)
+			c.End()
+		}()
+		got, _ := (*Hooks)(r.Engine).AuthOnRegister(t.Context(), &hook.Register{Client: c})
+		if waited := time.Since(began); got.Decision != hook.Deny || got.Outage == 0 || waited != time.Second {
+			t.Errorf("got %+v after %v", got, waited)
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	ldaplib "github.com/go-ldap/ldap/v3"
 
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
@@ -213,12 +214,13 @@ func policyRefusal(result *ldaplib.SimpleBindResult) string {
 }
 
 // awaitTurn keeps the logins of a mountpoint other than the default one from queueing for connections ahead of all others. It returns
-// errBusy after ldap.timeout. Otherwise the caller must call release.
-func (d *directory) awaitTurn(ctx context.Context, mountpoint string) (release func(), err error) {
+// errBusy after ldap.timeout, or when the connection ends. Otherwise the caller must call release.
+func (d *directory) awaitTurn(ctx context.Context, c *hook.Client) (release func(), err error) {
+	mountpoint := c.Key.Mountpoint
 	if mountpoint == "" {
 		return func() {}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, d.config.Timeout)
+	ctx, cancel := context.WithTimeout(c.WaitContext(ctx), d.config.Timeout)
 	defer cancel()
 	if release, err = d.turns.Take(ctx, mountpoint, 2*d.config.MaxConnections); err != nil { // for searches and binds
 		return nil, errBusy

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
@@ -45,7 +46,7 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 			a = h.cachedEarly(t, &v, fill)
 		}
 		if a == nil && !reserved {
-			leave, err := h.engine.reserve(ctx, t, v.Key.Mountpoint, fill)
+			leave, err := h.engine.reserve(ctx, t, &v, fill)
 			if err != nil {
 				return t.failed(errNoMemory)
 			}
@@ -89,17 +90,37 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 // requestCopies is about how many times the size of its arguments a request needs: as fields, in base64 and as JSON.
 const requestCopies = 5
 
+// escapeBytes is what a byte of a payload adds if JSON escapes it: five bytes, in two buffers.
+const escapeBytes = 10
+
+// requestBytes returns about the memory of a request whose arguments have so many bytes. m is its message, or nil.
+func (t *target) requestBytes(arguments int64, m *mqtt.Message) int64 {
+	n := requestCopies * arguments
+	if m != nil && !t.Base64 {
+		for _, c := range m.Payload {
+			if c < ' ' || c == '<' || c == '>' || c == '&' {
+				n += escapeBytes
+			}
+		}
+	}
+	return n
+}
+
 var errNoMemory = errors.New("the tenant's other requests take its share of memory (see ledger show pool=webhook_decisions)")
 
 // reserve waits until a tenant has memory for a request. Only a hook that authorizes gives up after its timeout, since the failure of
-// another one would skip it.
-func (e *Engine) reserve(ctx context.Context, t *target, mountpoint string, fill func(*schema.Values)) (leave func(), err error) {
+// another one would skip it. Deliveries and the steps of a login give up when their connection ends.
+func (e *Engine) reserve(ctx context.Context, t *target, v *schema.Values, fill func(*schema.Values)) (leave func(), err error) {
+	mountpoint := v.Key.Mountpoint
+	if mountpoint != "" && (v.Auth != nil || v.Will != nil && !v.Client.Ended() || strings.HasPrefix(t.Hook, "on_deliver")) {
+		ctx = v.Client.WaitContext(ctx)
+	}
 	if mountpoint != "" && authorizes(t.Hook) {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, t.Timeout)
 		defer cancel()
 	}
-	return e.decisions.Enter(ctx, mountpoint, func() int64 { return requestCopies * schema.NotificationBytes(fill) })
+	return e.decisions.Enter(ctx, mountpoint, func() int64 { return t.requestBytes(schema.NotificationBytes(fill), v.Message) })
 }
 
 // reportSpan reports a call about a traced message.

@@ -72,16 +72,16 @@ func (t *target) finish(err error) {
 }
 
 func (e *Engine) post(ctx context.Context, t *target, tenant string, body []byte) ([]byte, time.Duration, error) {
-	if p := t.stats.endpoint; tenant != "" { // package http gives out connections in the order of the requests
-		release, err := p.requests.Take(ctx, tenant, p.connections())
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, t.Endpoint.text, bytes.NewReader(body))
+	if err != nil {
+		return nil, 0, plain(err)
+	}
+	if tenant != "" { // package http gives out the connections to a host in the order of the requests
+		release, err := e.requests.Take(ctx, tenant+"\x00"+req.URL.Host, t.stats.endpoint.connections())
 		if err != nil {
 			return nil, 0, err
 		}
 		defer release()
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, t.Endpoint.text, bytes.NewReader(body))
-	if err != nil {
-		return nil, 0, plain(err)
 	}
 	req.Header = http.Header{
 		"Content-Type": {"application/json"}, "User-Agent": {"LuneMQ"},

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
-	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/logs"
 )
@@ -27,7 +26,6 @@ type endpoint struct {
 	log    *slog.Logger
 	alarms *alarm.List
 	senders
-	requests fair.Slots // of hooks that decide
 
 	failures atomic.Int64 // consecutive failures
 	used     atomic.Bool  // a hook uses the endpoint

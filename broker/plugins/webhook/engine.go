@@ -69,6 +69,7 @@ type targets map[string][]*target
 // Engine sends hooks to endpoints. Safe for concurrent use.
 type Engine struct {
 	decisions   fair.Gate
+	requests    fair.Slots // of hooks that decide, by tenant and host
 	deps        Deps
 	client      atomic.Pointer[http.Client]
 	targets     atomic.Pointer[targets]

@@ -41,7 +41,7 @@ func (h *Hooks) notifyHolding(key mqtt.SessionKey, name string, m *mqtt.Message,
 		s.waiting.Add(1)
 		release := d.Hold()
 		memory := h.engine.deps.Notifications.Hold(key.Mountpoint)
-		fits := memory == nil || memory.Reserve(schema.NotificationBytes(fill)) == nil
+		fits := memory == nil || memory.Reserve(t.notificationBytes(fill, m)) == nil
 		ok := fits && s.endpoint.enqueue(key, fair.Tenant(memory), size, func() {
 			defer memory.Close()
 			defer s.waiting.Add(-1)
@@ -63,6 +63,18 @@ func (h *Hooks) notifyHolding(key mqtt.SessionKey, name string, m *mqtt.Message,
 			s.endpoint.full(name)
 		}
 	}
+}
+
+// smallNotification is the size in bytes up to which the requests of all senders together need little memory.
+const smallNotification = 16 << 10
+
+// notificationBytes returns the charge for a notification. That of a large one includes its request.
+func (t *target) notificationBytes(fill func(*schema.Values), m *mqtt.Message) int64 {
+	n := schema.NotificationBytes(fill)
+	if n > smallNotification {
+		return t.requestBytes(n, m)
+	}
+	return n
 }
 
 // deliver sends a notification that was queued at the time at. It retries if the endpoint cannot be

@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/hook/schema"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
@@ -81,4 +83,47 @@ func TestCache_AnswersWhileTheTenantsShareIsFull(t *testing.T) {
 		t.Errorf("got %+v, and %d bytes are still charged", v, pool.Used())
 	}
 	r.silent()
+}
+
+func TestReserve_EndsWithTheConnection(t *testing.T) {
+	r := newRig(t, defaults())
+	for _, name := range []string{"on_deliver_m5", "on_auth_m5"} {
+		r.register(name, func(w *Webhook) { w.Timeout = time.Hour })
+	}
+	pool := new(ledger.Ledger).Pool(ledger.Budget{Limit: func() int64 { return 1 << 20 }})
+	r.e.decisions.Pool = func(mountpoint string) *ledger.Hold { return pool.Hold(ledger.Mountpoint(mountpoint)) }
+	synctest.Test(t, func(t *testing.T) {
+		leave, _ := r.e.decisions.Enter(background, "m", func() int64 { return 1 << 20 })
+		defer leave()
+		c, returned := client(mqtt.V5), make(chan hook.Verdict, 2)
+		go func() {
+			v, _ := r.hooks.OnDeliver(background, &hook.Deliver{Client: c, Message: &mqtt.Message{Topic: "a"}})
+			returned <- v
+		}()
+		go func() {
+			v, _ := r.hooks.OnAuth(background, &hook.Auth{Client: c, Method: "x"})
+			returned <- v
+		}()
+		synctest.Wait()
+		before := len(returned)
+		c.End()
+		synctest.Wait()
+		if before != 0 || len(returned) != 2 {
+			t.Errorf("%d calls have returned before the end of the connection, and %d after it", before, len(returned))
+		}
+	})
+}
+
+func TestNotificationBytes_CoverTheRequest(t *testing.T) {
+	m := &mqtt.Message{Topic: "a", Payload: bytes.Repeat([]byte{1}, 100_000)}
+	fill := func(v *schema.Values) { v.OnPublish(&hook.Publish{Client: client(mqtt.V311), Message: m}) }
+	for _, base64 := range []bool{false, true} {
+		var v schema.Values
+		fill(&v)
+		to, f := &target{Webhook: Webhook{Hook: "on_publish", Base64: base64}}, arguments("on_publish", &v)
+		f.payload(&to.Webhook, &v)
+		if charge, body := to.notificationBytes(fill, m), len(f.body()); charge < int64(len(m.Payload)+2*body) {
+			t.Errorf("base64 %v: %d bytes are charged for a body of %d", base64, charge, body)
+		}
+	}
 }

@@ -21,7 +21,7 @@ var apiModule = Module{
 		{Name: "reauthorize_subscriptions", Params: []Param{{"username", "string?", "arguments passed to auth_on_subscribe"}, apiClient, {"options", "table?", "not used"}}, Returns: "string",
 			Doc: `Calls auth_on_subscribe again for each subscription of a client, removes those that are refused, and returns "ok".`},
 		{Name: "publish", Params: []Param{{"message", "table", "topic and payload; qos, retain, mountpoint and properties as in modifiers"}}, Returns: "boolean",
-			Doc: "Publishes a message without calling hooks. Returns false if it was not published: because it exceeds max_message_size, max_packet_size or topic_max_depth, or because that could cause an endless loop: the hook on_offline_message, on_deliver or on_message_acked was called for a message that followed in the same way from another one."},
+			Doc: "Publishes a message without calling hooks. Returns false if it was not published: because it exceeds max_message_size, max_packet_size or topic_max_depth, because its tenant has too many commits in progress for a message with so many receivers, or because that could cause an endless loop: the hook on_offline_message, on_deliver or on_message_acked was called for a message that followed in the same way from another one."},
 		{Name: "ban", Params: []Param{{"ban", "table", "one of client_id, username, network and certificate; optionally mountpoint, duration in seconds and reason"}}, Returns: "boolean",
 			Doc: "Bans clients and disconnects them: on this node at once, and on all others as soon as the ban is stored. Returns true, or false and a message."},
 		{Name: "unban", Params: []Param{{"ban", "table", "one of client_id, username, network and certificate; optionally mountpoint"}}, Returns: "boolean",
