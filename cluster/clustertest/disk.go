@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/memstore"
 	"github.com/lunemq/lunemq/cluster/replication/replica/replicatest"
@@ -71,9 +72,10 @@ type power struct {
 	full  atomic.Bool   // see Node.LowDisk
 	ended chan struct{} // closed by Node.LoseQuorum
 
-	stalled atomic.Bool // see Node.Stall
-	mu      sync.Mutex
-	waiting []func(error) // the commits since then
+	unreadable atomic.Bool // see FailReads
+	stalled    atomic.Bool // see Node.Stall
+	mu         sync.Mutex
+	waiting    []func(error) // the commits since then
 }
 
 // powerOn opens the store for a new incarnation.
@@ -104,6 +106,17 @@ func (p *power) cut() {
 
 // LowDisk has the store of this incarnation refuse what needs more space, or accept it again.
 func (n *Node) LowDisk(is bool) { n.power.full.Store(is) }
+
+// FailReads has this incarnation fail to read the records of sessions, or read them again.
+func (n *Node) FailReads(is bool) { n.power.unreadable.Store(is) }
+
+// Session implements store.Reader.
+func (p *power) Session(key mqtt.SessionKey) (*store.Session, error) {
+	if p.unreadable.Load() {
+		return nil, errors.New("clustertest: too many open files")
+	}
+	return p.Store.Session(key)
+}
 
 // LoseQuorum has all further commits of this incarnation fail.
 func (n *Node) LoseQuorum() { close(n.power.ended) }

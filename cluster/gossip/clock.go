@@ -18,6 +18,11 @@ func ClockOfMicros(micros int64) Clock {
 
 func (c Clock) micros() int64 { return int64(c>>16)*1000 + min(int64(c>>6&1023), 999) }
 
+// Sub returns the time from an earlier reading to c.
+func (c Clock) Sub(earlier Clock) time.Duration {
+	return time.Duration(c.micros()-earlier.micros()) * time.Microsecond
+}
+
 // clusterClock runs with the monotonic clock, and jumps forward to each later reading that the node receives. The wall
 // clock gives only its first value. So an event has a greater reading than its causes, and nodes that have been in
 // contact agree within the latency of their link. Safe for concurrent use.

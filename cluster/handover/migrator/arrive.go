@@ -179,9 +179,13 @@ func (w *worker) own() {
 	w.migrator.node.Report(local.Event{Kind: local.SessionMigrated, Session: w.session.key})
 	w.migrator.node.Log.Debug("cluster: a session has migrated to this node", "client_id", w.session.key.ClientID)
 	w.forgetDecisions()
-	if err := w.endArrival(); err != nil {
+	for err := w.endArrival(); err != nil; err = w.endArrival() { // this is the only copy, so a failed read is repeated
 		w.fail(err)
-		return
+		n := w.migrator.node
+		if n.Commit(&store.Batch{}) != nil || n.Registry.Get(w.session.key) == nil || !n.Sleep(n.Context, local.Patience) {
+			return
+		}
+		n.Log.Warn("cluster: cannot read a session that has migrated to this node; trying again", "client_id", w.session.key.ClientID, "err", err)
 	}
 	w.openBacklog()
 	w.putOwnership()

@@ -402,7 +402,7 @@ func (m *Migrator) message(from membership.Node, msg *migration.Message) {
 	if msg.Type == migration.Ask {
 		if c := m.node.Registry.Get(format.ParseSession(msg.Client)); c != nil && m.stopping.Load() && c.Persistent() {
 			return // the next incarnation is asked again
-		} else if c != nil && (superseded(c, msg) || m.overtaken(msg)) {
+		} else if c != nil && (m.superseded(c, msg) || m.overtaken(msg)) {
 			refusal := migration.Message{Type: migration.Refused, Client: msg.Client, ID: msg.ID}
 			m.members.Peer(from).Send(link.Migration, refusal.Marshal())
 			return
@@ -434,12 +434,18 @@ func (m *Migrator) overtaken(ask *migration.Message) bool {
 	return false
 }
 
-// superseded reports whether a client has connected here since the connection of an Ask began to wait. That happens
-// while a link is down. The body of an Ask is the time that it has waited, so the nodes' clocks need not agree.
-func superseded(c *registry.Client, ask *migration.Message) bool {
+// heldUp is far more than the cluster clocks of linked nodes differ.
+const heldUp = 500 * time.Millisecond
+
+// superseded reports whether a client has connected here since the connection of an Ask began to wait: while the link was
+// down, or while the Ask was held up in it.
+func (m *Migrator) superseded(c *registry.Client, ask *migration.Message) bool {
 	i, ok := c.Info(false)
+	if !ok || !i.Online {
+		return false
+	}
 	age := time.Since(i.Started) // negative if the clock was set back
-	return ok && i.Online && age >= 0 && age < ask.Payload().Waited
+	return age >= 0 && age < ask.Payload().Waited || m.table.Lookup(ask.Client).Connected.Sub(gossip.Clock(ask.Number)) > heldUp
 }
 
 // Owner returns the node to ask for a session with an ownership record, 0 if there is no session. One without expiry

@@ -181,3 +181,37 @@ func TestFence_CopyHasSharedMessages(t *testing.T) {
 		})
 	}
 }
+
+// TestAsk_HeldUpInLink: the request for a connection that was refused long ago does not close the client's next one.
+func TestAsk_HeldUpInLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 3)
+		connect := scenario.Persistent(scenario.CoordinatedBy(x.Node(3), x.Node(1), x.Node(2)))
+		scenario.Reconnect(t, x.Node(1), connect).Subscribe(mqtt.ExactlyOnce, "a")
+		x.Cut(2, 1)
+		scenario.ExpectUnavailable(t, x.Node(2), connect)
+		c := scenario.Reconnect(t, x.Node(1), connect)
+		x.Heal()
+		scenario.Sleep(5 * time.Second)
+		scenario.PublishEach(t, scenario.Publisher(x, 3), "x")
+		scenario.Expect(t, c, "x")
+	})
+}
+
+// TestArrival_ReadFails: the new owner cannot read the session just after the old one has deleted it.
+func TestArrival_ReadFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var at scenario.Trap
+		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.Disk})
+		c, pub := scenario.ConnectPair(x, 1, 3)
+		c.Close()
+		scenario.PublishEach(t, pub, "before")
+		at.OnRelease("c", func() { x.Node(2).FailReads(true) })
+		x.Node(2).TryConnect(scenario.Persistent("c"))
+		scenario.PublishEach(t, pub, "meanwhile")
+		x.Node(2).FailReads(false)
+		scenario.Sleep(5 * time.Second)
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)), "before", "meanwhile")
+		scenario.ExpectAtRest(t, x, 3)
+	})
+}
