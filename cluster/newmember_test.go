@@ -50,6 +50,61 @@ func TestNewMember_WaitsForTheOthers(t *testing.T) {
 	})
 }
 
+// TestNewMember_IgnoresReplacedIncarnations: the successor of a member that cannot commit may be unaware of the new node.
+func TestNewMember_IgnoresReplacedIncarnations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := withSpare(t, 5, clustertest.Options{})
+		x.Node(3).Blind(true)
+		x.Node(4).Stall()
+		x.Node(5).Start()
+		c := scenario.SendConnect(t, x.Node(5), scenario.CleanStart)
+		c.Silent(4 * time.Second)
+		x.Node(4).Kill()
+		x.Node(4).Start()
+		scenario.Sleep(3 * time.Second)
+		brokertest.Await[*packet.Connack](c)
+	})
+}
+
+// TestNewMember_KnownAfterFailover: a node continues on a machine that has missed the join, and is still cut off from etcd.
+func TestNewMember_KnownAfterFailover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := withSpare(t, 4, clustertest.Options{})
+		rewind := x.Node(1).RememberView()
+		x.Node(4).Start()
+		scenario.Sleep(5 * time.Second)
+		sub, pub := scenario.ConnectPair(x, 4, 1)
+		scenario.CutLink(x, 1, 4)
+		scenario.PublishEach(t, pub, "in the handoff queue")
+		x.Node(1).Kill()
+		x.Heal()
+		x.Node(1).Blind(true)
+		rewind()
+		x.Node(1).Start()
+		scenario.Sleep(30 * time.Second)
+		scenario.PublishEach(t, scenario.Publisher(x, 1), "after the failover")
+		scenario.Expect(t, sub, "in the handoff queue", "after the failover")
+	})
+}
+
+// TestNewMember_NoSecondSession: a node that has missed the join cannot read the ownership records of the new member.
+func TestNewMember_NoSecondSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := withSpare(t, 4, clustertest.Options{})
+		id := scenario.CoordinatedBy(x.Node(3), x.Node(1), x.Node(2))
+		x.Node(3).Blind(true)
+		x.Node(4).Start()
+		scenario.Sleep(5 * time.Second)
+		c, _ := x.Node(4).Connect(scenario.Persistent(id))
+		c.Close()
+		c = scenario.SendConnect(t, x.Node(3), scenario.Persistent(id))
+		scenario.Sleep(10 * time.Second)
+		if ack := brokertest.Await[*packet.Connack](c); ack.Code != mqtt.ServerUnavailable {
+			t.Errorf("got %+v", ack)
+		}
+	})
+}
+
 // TestNewMember_UnknownToNextOwner: a session does not migrate to a node that would not wait for the messages of a new member.
 func TestNewMember_UnknownToNextOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

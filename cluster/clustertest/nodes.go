@@ -177,6 +177,12 @@ func (x *Nodes) untilHealed(undo func()) {
 	x.undo = append(x.undo, undo)
 }
 
+// RememberView returns a function after which the stopped node starts on a machine that knows only the present members.
+func (n *Node) RememberView() (rewind func()) {
+	v := n.dir.View()
+	return func() { n.nodes.book.Rewind(n.Name, v) }
+}
+
 // Blind makes the directory of members unreachable for a node, or reachable again: its lease
 // lasts 10 s longer.
 func (n *Node) Blind(is bool) { n.nodes.book.Cut(n.Name, is) }

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
@@ -50,7 +52,7 @@ func (c *Commands) leave(ctx context.Context, x *admin.Call, stop func()) (admin
 	}
 	defer c.report(time.Duration(every)*time.Second, x.Progress)()
 	text := c.outcome(c.Node.Self)
-	if err = c.depart(ctx, x.Bool("kill_sessions", false)); err != nil {
+	if err = c.depart(ctx, x.Bool("kill_sessions", false), force); err != nil {
 		return nil, err
 	}
 	time.AfterFunc(100*time.Millisecond, stop) // the answer goes first
@@ -133,7 +135,7 @@ func leaves(ctx context.Context, d membership.Directory, id membership.Node) boo
 
 // depart moves the sessions of this node, and takes it off the list of members. After an error the node continues with
 // the sessions that it still has.
-func (c *Commands) depart(ctx context.Context, kill bool) error {
+func (c *Commands) depart(ctx context.Context, kill, force bool) error {
 	n := c.Node
 	select {
 	case c.departing <- struct{}{}: // an earlier command may not have noticed yet that it was broken off
@@ -145,12 +147,15 @@ func (c *Commands) depart(ctx context.Context, kill bool) error {
 		return nil
 	}
 	err := c.mayDepart(ctx, kill)
+	if running, down := c.others(); err == nil && !force && len(down) > len(running) {
+		err = errors.New(outnumbered(down))
+	}
 	if err == nil {
 		c.Members.SetLeaving(true)
 		err = c.spools.Begin(ctx)
 	}
 	if err == nil {
-		err = c.empty(ctx)
+		err = c.empty(ctx, force)
 	}
 	if err == nil {
 		err = strike(ctx, n.Directory, n.Self)
@@ -219,7 +224,7 @@ func (c *Commands) mayDepart(ctx context.Context, kill bool) error {
 }
 
 // empty returns once the other nodes have all sessions, messages and spools of this one, and send it no more.
-func (c *Commands) empty(ctx context.Context) error {
+func (c *Commands) empty(ctx context.Context, force bool) error {
 	n := c.Node
 	began, all := time.Now(), n.Registry.Len()
 	for round, unmoved := 0, ""; ; round++ {
@@ -237,7 +242,7 @@ func (c *Commands) empty(ctx context.Context) error {
 		why := c.unfinished()
 		if why == "" {
 			c.Members.Seal() // not earlier, because plugins may publish while the clients go
-			why = c.flush(ctx)
+			why = c.flush(ctx, force)
 		}
 		if why == "" {
 			why = c.unfinished()
@@ -266,19 +271,44 @@ func (c *Commands) empty(ctx context.Context) error {
 
 // flush waits until the members that run know that this node has no subscribers, and have sent their earlier messages.
 // It returns what has failed, "" = nothing.
-func (c *Commands) flush(ctx context.Context) string {
+func (c *Commands) flush(ctx context.Context, force bool) string {
 	c.Table.Publish()
-	var nodes []membership.Node
-	for _, m := range c.Members.List() {
-		if !m.Self && (m.Alive || m.Linked) {
-			nodes = append(nodes, m.ID)
+	running, down := c.others()
+	var staying atomic.Int64
+	errs := call.Each(running, func(n membership.Node) error {
+		leaving, err := c.Recovery.Flush(ctx, n)
+		if !leaving {
+			staying.Add(1)
 		}
-	}
-	errs := call.Each(nodes, func(n membership.Node) error { return c.Recovery.Flush(ctx, n) })
+		return err
+	})
 	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
-		return c.Node.NameOf(nodes[i]) + " has not answered"
+		return c.Node.NameOf(running[i]) + " has not answered"
+	}
+	if !force && len(down) > int(staying.Load()) {
+		return outnumbered(down)
 	}
 	return ""
+}
+
+// others returns the other members that run, and the names of those that are down.
+func (c *Commands) others() (running []membership.Node, down []string) {
+	for _, m := range c.Members.List() {
+		switch {
+		case m.Self:
+		case m.Alive || m.Linked:
+			running = append(running, m.ID)
+		default:
+			down = append(down, m.Name)
+		}
+	}
+	return running, down
+}
+
+// outnumbered explains why a node must stay while some others are down.
+func outnumbered(down []string) string {
+	return fmt.Sprintf("the nodes that are down (%s) would become a quorum that does not know the latest sessions: "+
+		"start or remove them first, or use --yes", strings.Join(down, ", "))
 }
 
 // unfinished says what the other nodes still need of this one, "" = nothing.

@@ -108,7 +108,7 @@ type Directory interface {
 	// Errors: ErrFenced, ErrRemoved, ErrNameTaken.
 	Announce(ctx context.Context, m Member) error
 	// Leave removes a member and its lease from the book. A node that removes itself gets no error
-	// from Lost, and has a new number at its next start. Errors: ErrUnknown, ErrNeeded.
+	// from Lost, and has a new number at its next start. Errors: ErrUnknown; for itself also ErrNeeded, and ErrFenced if it has a successor.
 	Leave(ctx context.Context, id Node) error
 	// Read returns the value of a register, "" at first. Read and Swap are linearizable unless the directory loses its
 	// data. Afterwards View is at least as recent as the value.
@@ -118,6 +118,11 @@ type Directory interface {
 	Swap(ctx context.Context, r Register, old, next string) (string, error)
 	// View returns the present view.
 	View() *View
+	// Export encodes the members, at least as recent as those of an earlier View.
+	Export() []byte
+	// Merge adds the joins and leaves in an Export of another machine that this one has missed. View has them when it returns.
+	// It fails if exported is malformed.
+	Merge(exported []byte) error
 	// Changed returns a channel that is closed when View returns another view.
 	Changed() <-chan struct{}
 	// Lost returns a channel that yields ErrFenced, ErrRemoved or ErrNameTaken,

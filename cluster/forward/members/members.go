@@ -48,6 +48,7 @@ type Members struct {
 	split atomic.Pointer[split]
 
 	view     *membership.View
+	saved    []byte                       // the record format.Members
 	reported []membership.Node            // to Events.Members
 	gone     map[membership.Node]struct{} // see IsGone
 	parting  bool                         // a peer is no member
@@ -61,13 +62,16 @@ func New(links *peer.Links) (*Members, error) {
 	n := links.Node
 	m := &Members{node: n, table: links.Table, links: links, view: &membership.View{},
 		gone: map[membership.Node]struct{}{}}
+	if err := m.restoreMembers(); err != nil {
+		return nil, err
+	}
 	m.peers.Store(&map[membership.Node]*peer.Peer{})
 	links.Opened = func(p *peer.Peer) {
 		m.presence(p.ID)
 		m.reach()
 		m.Events.Opened(p.ID)
 	}
-	m.table.Watch(func([]gossip.Change) { m.wakeLinks() })
+	m.table.Watch(m.watch)
 	self := &link.Local{Trust: n.Trust, Hello: func() link.Hello {
 		return link.Hello{Cluster: n.Config.Name, Node: n.Self, Name: n.Name, Build: n.Version, Incarnation: n.Incarnation,
 			Machine: n.Machine, Revision: n.Directory.View().Revision, Clock: time.Now()}
@@ -76,6 +80,24 @@ func New(links *peer.Links) (*Members, error) {
 	m.mesh, err = link.New(link.Config{Local: self, Handler: m, Dial: n.Dial, LookUp: net.DefaultResolver.LookupHost,
 		Log: n.Log, Port: n.Replication.Port})
 	return m, err
+}
+
+// watch follows the table. It precedes the watchers that change routes.
+func (m *Members) watch(changes []gossip.Change) {
+	last := m.node.Self
+	for i := range changes {
+		if n := changes[i].Now.Node; n != last && n != 0 {
+			last = n
+			m.setNewest(n)
+		}
+	}
+	m.wakeLinks()
+}
+
+func (m *Members) setNewest(n membership.Node) {
+	if p := m.Peer(n); p != nil && m.table.Keeps(n) {
+		p.SetNewest(m.table.Have(gossip.Log{Node: n, Durable: true}).Incarnation())
+	}
 }
 
 // wakeLinks wakes the links that have gossip to send, or wait to send Open. It runs for each frame of gossip from any
@@ -158,6 +180,9 @@ func (m *Members) Update() error {
 func (m *Members) update() error {
 	now, before, started := time.Now(), m.view, !m.node.Started().IsZero()
 	m.view = m.node.Directory.View()
+	if m.view != before {
+		m.saveMembers()
+	}
 	var list []link.Peer
 	for _, x := range m.view.Members {
 		if err := m.add(x.ID); err != nil {
@@ -279,6 +304,7 @@ func (m *Members) Up(l *link.Link) link.User {
 		l.End(errLeft)
 		return ignored{}
 	}
+	m.setNewest(n)
 	user := p.Attach(l)
 	if !slices.Contains(m.opening, p) {
 		m.opening = append(m.opening, p)

@@ -209,6 +209,9 @@ func (w *writer) releaseBuffers() {
 // Receive implements link.User.
 func (c *conn) Receive(_ *link.Link, f link.Frame) error {
 	p, r := c.reader.p, format.Read(f.Body)
+	if f.Kind != link.Gossip && c.link.Peer.Incarnation < p.newest.Load() { // gossip tells that node what is wrong
+		return link.OldIncarnation
+	}
 	switch f.Kind {
 	case link.Publish0, link.Publish1, link.Publish2:
 		return c.reader.message(f)

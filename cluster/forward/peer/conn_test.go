@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/internal/local"
+	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/membership/memory"
 	"github.com/lunemq/lunemq/cluster/transport/link"
 	"github.com/lunemq/lunemq/telemetry/alarm"
@@ -85,5 +86,23 @@ func TestHandoff_ChargesMemoryOfEntries(t *testing.T) {
 	least := unsafe.Sizeof(item{}) + unsafe.Sizeof(outgoing{}) + unsafe.Sizeof(*m) + unsafe.Sizeof(*share) + 240
 	if n := p.pools.handoff.Used(); n < int64(least) {
 		t.Errorf("%d bytes are charged, want %d or more", n, least)
+	}
+}
+
+// TestReceive_RefusesReplacedIncarnation: it would acknowledge messages for subscriptions that only its successor has.
+func TestReceive_RefusesReplacedIncarnation(t *testing.T) {
+	p, l := newPeer(), new(link.Link)
+	p.links.Receive = func(membership.Node, link.Kind, []byte) error { return nil }
+	l.Peer.Incarnation = 2
+	user := p.Attach(l)
+	p.SetNewest(2)
+	if err := user.Receive(l, link.Frame{Kind: link.Call}); err != nil {
+		t.Fatal(err)
+	}
+	p.SetNewest(3)
+	for _, kind := range []link.Kind{link.Migration, link.Call, link.Ack1, link.Ack2, link.Open} {
+		if err := user.Receive(l, link.Frame{Kind: kind}); err != link.OldIncarnation {
+			t.Fatalf("%v: got %v", kind, err)
+		}
 	}
 }

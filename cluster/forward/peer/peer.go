@@ -49,6 +49,7 @@ type Peer struct {
 	logs   [2]mqtt.SessionKey // the handoff queue in the store, by class
 	pools  pools
 	soon   local.Throttle // of wake
+	newest atomic.Uint32  // see SetNewest
 	// commonMarks are the stored marks without a mountpoint, from a version without channels. A channel begins with them.
 	commonMarks [2][]byte
 
@@ -328,6 +329,10 @@ func (p *Peer) Attach(l *link.Link) link.User {
 	return c
 }
 
+// SetNewest is called with the latest incarnation of the peer whose records this node has, before they take effect. They may have come
+// by way of a third node. An earlier incarnation does not know them, so its acknowledgements and answers end the link.
+func (p *Peer) SetNewest(incarnation uint32) { p.newest.Store(incarnation) }
+
 // Detach is called when the link has ended. Messages for which publishers wait go to the handoff queue.
 func (p *Peer) Detach() {
 	p.mu.Lock()
@@ -350,8 +355,10 @@ func (p *Peer) Detach() {
 // Remove empties and deletes the handoff queue of a node that is no member any longer. A message for a share group goes
 // to another member of it, unless keep returns true. take gets the others in order, with their Address if any. Both add
 // to b what they keep.
-// Each message leaves the queue in that commit, so the next incarnation can continue. Called without a lock.
-func (p *Peer) Remove(take func(m *mqtt.Message, to Address, b *router.Batch), keep func(*mqtt.Message, mqtt.Delivery, *store.Batch) bool) {
+// Each message leaves the queue in that commit, so the next incarnation can continue. last is committed with the deletion of the
+// queue. Called without a lock.
+func (p *Peer) Remove(last *store.Batch, take func(m *mqtt.Message, to Address, b *router.Batch),
+	keep func(*mqtt.Message, mqtt.Delivery, *store.Batch) bool) {
 	p.Detach()
 	now := time.Now()
 	var list []item
@@ -390,12 +397,11 @@ func (p *Peer) Remove(take func(m *mqtt.Message, to Address, b *router.Batch), k
 			flush()
 		}
 	}
-	var b store.Batch
-	b.DropRecord(format.NodeName(format.Peer, p.ID))
+	last.DropRecord(format.NodeName(format.Peer, p.ID))
 	for _, key := range p.logs {
-		b.Add(store.Op{Kind: store.DeleteSession, Lazy: true, Key: key})
+		last.Add(store.Op{Kind: store.DeleteSession, Lazy: true, Key: key})
 	}
-	b.Submit(p.node.Store, p.node.Committed)
+	last.Submit(p.node.Store, p.node.Committed)
 	p.mu.Lock()
 	all := p.channels
 	for _, ch := range all {

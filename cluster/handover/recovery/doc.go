@@ -9,7 +9,8 @@
 //
 // A change of the members makes holders of all, since a removal can turn a minority into a half. A new member could turn a half
 // into a majority, so it begins as a learner, which counts in no quorum (learner.go). It is promoted when it has the records of
-// more than half of the members that count, or if those that it does not reach were no holders when it joined.
+// more than half of the members that count, or if those that it does not reach were no holders when it joined. A node that leaves
+// first gives its records to all members that run. Those of them that stay must be at least as many as those that are down.
 //
 // Source: Pâris, "Voting with Witnesses", 1986.
 //

@@ -184,10 +184,10 @@ func (r *Recovery) flush(n membership.Node, nodes []membership.Node, list []*dra
 	err := call.ErrNoLink
 	if slices.ContainsFunc(list, complete) { // else the calls would cost commits for as long as the links are down
 		silent = r.CatchUp(ctx, nodes)
-		err = r.line(ctx, n, r.table.Marks(nodes...), func(line uint64) {
+		err = r.line(ctx, n, r.table.Marks(nodes...), func(a lineAnswer) {
 			each(func(d *drain) {
 				if _, known := d.lines[n]; !known && complete(d) {
-					d.lines[n] = line
+					d.lines[n] = a.Line
 				}
 			})
 		})

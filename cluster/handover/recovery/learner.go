@@ -23,6 +23,9 @@ func (r *Recovery) promote(view *membership.View) error {
 		}
 		return err
 	}))
+	if r.outgrown(view) {
+		return errChanged
+	}
 	if len(absent) > 0 && len(absent) >= int(voters.Load()) {
 		t, err := r.readTiebreaker(view)
 		if err != nil {

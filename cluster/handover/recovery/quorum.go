@@ -46,6 +46,9 @@ func (r *Recovery) SyncWithQuorum(orHalf bool) error {
 		return err
 	}
 	others := r.sync(r.members.Reachable(), len(view.Members)/2)
+	if r.outgrown(view) {
+		return errChanged
+	}
 	if r.isMajority(view, others) {
 		return nil
 	} else if !orHalf {
@@ -58,6 +61,17 @@ func (r *Recovery) SyncWithQuorum(orHalf bool) error {
 		return ErrNoQuorum
 	}
 	return nil
+}
+
+// outgrown reports whether several members have joined since a view. Majorities intersect only across one change.
+func (r *Recovery) outgrown(view *membership.View) bool {
+	joined := 0
+	for _, m := range r.node.Directory.View().Members {
+		if _, was := view.Member(m.ID); !was {
+			joined++
+		}
+	}
+	return joined > 1
 }
 
 // isMajority reports whether this node and some others are more than half of the members.
@@ -86,7 +100,24 @@ func (r *Recovery) syncRequest() []byte {
 func (r *Recovery) exchange(ctx context.Context, n membership.Node, request []byte) (learner bool, err error) {
 	var a lineAnswer
 	err = r.calls.Call(ctx, n, call.Line, request, func(part []byte) error { return wire.Unmarshal(part, &a) })
-	return a.Learner, errors.Join(err, r.table.Reach(ctx, n, a.Marks))
+	if err == nil {
+		err = r.table.Until(ctx, func() bool { return r.knowsWriters(&a) })
+	}
+	if err == nil {
+		err = r.table.Reach(ctx, n, a.Marks)
+	}
+	return a.Learner, err
+}
+
+// knowsWriters reports whether this node knows all members whose records another one has. It ignores the logs of unknown nodes, and
+// would miss the sessions of a new member. Called with the table's lock held.
+func (r *Recovery) knowsWriters(a *lineAnswer) bool {
+	for n, upTo := range a.Marks {
+		if upTo > 0 && !r.table.Keeps(n) && r.members.View().Revision < a.Revision {
+			return false
+		}
+	}
+	return true
 }
 
 // hedgeAfter is how long answer waits before it asks more nodes than it needs.

@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"context"
-	"errors"
 	"io"
 	"maps"
 	"slices"
@@ -136,27 +135,31 @@ func (r *Recovery) LinkCut(n membership.Node) bool { return r.Probe(n) == Indire
 
 // line asks a member for the number above which its messages follow the records up to marks. It also waits
 // until this node has acknowledged the member's earlier messages.
-func (r *Recovery) line(ctx context.Context, n membership.Node, marks table.Marks, f func(uint64)) error {
+func (r *Recovery) line(ctx context.Context, n membership.Node, marks table.Marks, f func(lineAnswer)) error {
 	return r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{marks, true}), func(part []byte) error {
 		var a lineAnswer
 		err := wire.Unmarshal(part, &a)
 		if err == nil {
-			f(a.Line)
+			f(a)
 		}
 		return err
 	})
 }
 
-// CatchUp fetches the records that some members have now. It returns the members that have not answered in time.
+// Fetch has a member commit, and then stores the records that it has. It fails if the link or ctx ends first.
+func (r *Recovery) Fetch(ctx context.Context, n membership.Node) error {
+	if _, err := r.exchange(ctx, n, wire.Marshal(lineRequest{})); err != nil {
+		return err
+	}
+	return r.table.Sync(ctx)
+}
+
+// CatchUp is Fetch for several members. It returns the members that have not answered in time.
 func (r *Recovery) CatchUp(ctx context.Context, nodes []membership.Node) (silent []membership.Node) {
 	ctx, cancel := context.WithTimeout(ctx, r.Step())
 	defer cancel()
 	errs := call.Each(nodes, func(n membership.Node) error {
-		var a lineAnswer
-		err := r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{}), func(part []byte) error {
-			return wire.Unmarshal(part, &a)
-		})
-		return errors.Join(err, r.table.Await(ctx, n, a.Marks))
+		return r.Fetch(ctx, n)
 	})
 	for i, err := range errs {
 		if err != nil {
@@ -171,9 +174,11 @@ func (r *Recovery) nodes() []membership.Node {
 	return slices.AppendSeq([]membership.Node{r.node.Self}, maps.Keys(r.members.Peers()))
 }
 
-// Flush returns when a member has this node's records, and this node has acknowledged all that it has sent before.
-func (r *Recovery) Flush(ctx context.Context, n membership.Node) error {
-	return r.line(ctx, n, r.table.Marks(r.node.Self), func(uint64) {})
+// Flush returns when a member has all records that this node has, and this node has acknowledged all that it has sent before.
+// It reports whether that member is leaving the cluster.
+func (r *Recovery) Flush(ctx context.Context, n membership.Node) (leaving bool, err error) {
+	err = r.line(ctx, n, r.table.Marks(r.nodes()...), func(a lineAnswer) { leaving = a.Leaving })
+	return leaving, err
 }
 
 // serveLine handles call.Line.
@@ -190,7 +195,8 @@ func (r *Recovery) serveLine(ctx context.Context, from membership.Node, request 
 			return err
 		}
 	}
-	_, err := w.Write(wire.Marshal(lineAnswer{Learner: r.learner.Load(), Marks: r.table.Marks(r.nodes()...), Line: r.node.Line()}))
+	_, err := w.Write(wire.Marshal(lineAnswer{Learner: r.learner.Load(), Marks: r.table.Marks(r.nodes()...), Line: r.node.Line(),
+		Revision: r.node.Directory.View().Revision, Leaving: r.members.Leaving()}))
 	if p := r.members.Peer(from); q.Flush && p != nil && err == nil {
 		done := make(chan struct{})
 		p.After(func() { close(done) })

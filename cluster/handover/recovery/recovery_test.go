@@ -3,6 +3,7 @@ package recovery_test
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
@@ -183,6 +185,40 @@ func TestRecovery_OwnerRejoins(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestRecovery_CrashDuringRemoval: the records of a removed node are deleted before its handoff queue is divided among its sessions.
+func TestRecovery_CrashDuringRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var victim atomic.Pointer[clustertest.Node]
+		x := clustertest.Open(t, 3, clustertest.Options{Disk: func(b *store.Batch) {
+			if slices.ContainsFunc(b.Ops, func(op store.Op) bool { return op.Kind == store.Complete && store.IsHandoffQueue(op.Key) }) {
+				if n := victim.Swap(nil); n != nil {
+					n.Stall()
+				}
+			}
+		}})
+		c, pub := scenario.ConnectPair(x, 1, 3)
+		c.Close()
+		scenario.Sleep(5 * time.Second)
+		x.Node(1).Kill()
+		scenario.PublishEach(t, pub, scenario.Numbers(5)...)
+		victim.Store(x.Node(3))
+		if err := x.Node(2).TakeOut(x.Node(1)); err != nil {
+			t.Fatal(err)
+		}
+		scenario.Sleep(10 * time.Second)
+		if victim.Load() != nil {
+			t.Fatal("the handoff queue is not being emptied")
+		}
+		x.Node(3).Kill()
+		x.Node(3).Start()
+		scenario.Sleep(10 * time.Second)
+		x.Node(1).Start()
+		scenario.Converge(x)
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)), scenario.Numbers(5)...)
+		scenario.ExpectAtRest(t, x, 3)
+	})
 }
 
 // TestRecovery_Quorum: without a quorum, a node serves its own sessions but fences no other. Of two nodes, the one that

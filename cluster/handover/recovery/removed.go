@@ -45,20 +45,6 @@ func (r *Recovery) Reassign(ctx context.Context, names []string, round int) {
 	})
 }
 
-// removal is a peer that is no member any longer.
-type removal struct {
-	waits bool // awaitSuccessors runs
-	// lines has a number for each node that has joined meanwhile. This node's messages above it were routed there, too.
-	lines  map[membership.Node]uint64
-	subs   *subtrie.Trie[string] // of its sessions, by name; set by Removing
-	groups map[group][]string    // the members among its sessions; likewise
-}
-
-type group struct {
-	mountpoint string
-	share      mqtt.Share
-}
-
 // A node that was repaired or restored removes its former identity, and joins as a new member within joinWithin. The
 // former one stays a peer until the new one has claimed the sessions, for removeWithin at most.
 const (
@@ -125,24 +111,21 @@ func (r *Recovery) awaitSuccessors(x *removal) {
 
 // Removing is members.Events.Removing. It keeps the subscriptions for which messages wait.
 func (r *Recovery) Removing(p *peer.Peer) {
-	subs, log := subtrie.New[string](), gossip.Log{Node: p.ID, Durable: true}
-	groups := map[group][]string{}
-	r.removed[p.ID].subs, r.removed[p.ID].groups = subs, groups
+	log := gossip.Log{Node: p.ID, Durable: true}
 	stayed := map[string]bool{} // a session that has migrated gets its messages at its new node
 	r.table.Each(log, table.Session, 0, func(x gossip.Record) bool {
 		value, now := format.Read(x.Value), r.table.Ownership(x.Key)
 		stayed[x.Key] = now.Node == p.ID || now.Node != 0 && now.Generation != table.ReadFacts(&value).Generation
 		return true
 	})
+	var subs []gossip.Record
 	r.table.Each(log, table.Subscription, 0, func(x gossip.Record) bool {
-		if name, sub, ok := parseSubscription(x); ok && sub.ShareName == "" && stayed[name] {
-			subs.Insert(format.ParseSession(name).Mountpoint, sub, name)
-		} else if ok && stayed[name] {
-			g := group{format.ParseSession(name).Mountpoint, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}}
-			groups[g] = append(groups[g], name)
+		if name, _, ok := parseSubscription(x); ok && stayed[name] {
+			subs = append(subs, x)
 		}
 		return true
 	})
+	r.saveRemoval(p.ID, subs)
 }
 
 // RemovalPending reports whether this node still has the handoff queue for a node that is no member.
@@ -160,12 +143,16 @@ func (r *Recovery) RemovalPending() bool {
 // and keeps those for the others as orphans.
 func (r *Recovery) Removed(p *peer.Peer) {
 	subs, groups, lines := r.removed[p.ID].subs, r.removed[p.ID].groups, r.removed[p.ID].lines
+	var last store.Batch
+	for _, name := range r.removed[p.ID].records {
+		last.DropRecord(name)
+	}
 	delete(r.removed, p.ID)
 	var found subtrie.Result[string]
 	r.emptying.Add(1)
 	r.node.Go(func() {
 		defer r.emptying.Add(-1)
-		p.Remove(func(m *mqtt.Message, to peer.Address, b *router.Batch) {
+		p.Remove(&last, func(m *mqtt.Message, to peer.Address, b *router.Batch) {
 			found.Reset()
 			if to.Kind != 0 {
 				r.node.Metrics.DeliveriesHandedOver.Inc(1)

@@ -1,6 +1,7 @@
 package sessions
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -12,9 +13,12 @@ import (
 // warnJoiningAfter is how long a new node waits for the other members before it logs that.
 const warnJoiningAfter = 5 * time.Second
 
+// confirmJoinWithin limits one attempt of confirmJoin. It allows for two commits on slow disks.
+const confirmJoinWithin = 10 * time.Second
+
 // joining is the state of a new member until the others are known to have learned of it. Guarded by the table's lock.
 type joining struct {
-	linked map[membership.Node]bool // the members whose records this node has received at some time
+	aware  map[membership.Node]bool // the members that have confirmed it; false = confirmJoin runs
 	warned bool
 }
 
@@ -26,7 +30,7 @@ func readJoining(s store.Store) (*joining, error) {
 	case value == nil:
 		return nil, nil
 	}
-	return &joining{linked: map[membership.Node]bool{}}, nil
+	return &joining{aware: map[membership.Node]bool{}}, nil
 }
 
 // joined reports whether at most one member may be unaware of this node. Two that are cut off from etcd could move a session between
@@ -43,10 +47,12 @@ func (s *Sessions) joined(now time.Time) bool {
 	}
 	var unaware []string
 	for _, m := range view.Members {
-		if m.ID == s.Node.Self || s.Members.Peer(m.ID).Up() && s.Table.Current(m.ID) {
-			j.linked[m.ID] = true
+		aware, asked := j.aware[m.ID]
+		if !asked && s.Members.Peer(m.ID).Up() && s.Table.Current(m.ID) {
+			j.aware[m.ID] = false
+			s.Node.Go(func() { s.confirmJoin(j, m.ID) })
 		}
-		if !j.linked[m.ID] {
+		if !aware && m.ID != s.Node.Self {
 			unaware = append(unaware, m.Name)
 		}
 	}
@@ -63,4 +69,23 @@ func (s *Sessions) joined(now time.Time) bool {
 	b.DropRecord(format.Joining)
 	b.Submit(s.Node.Store, s.Node.Committed)
 	return true
+}
+
+// confirmJoin has a member commit, and fetches its records. Its store then has this node as a member (package members). A link alone
+// proves nothing: it may lead to an incarnation whose successor already runs.
+func (s *Sessions) confirmJoin(j *joining, n membership.Node) {
+	ctx, cancel := context.WithTimeout(s.Node.Context, confirmJoinWithin)
+	defer cancel()
+	confirmed := s.Recovery.Fetch(ctx, n) == nil
+	if !confirmed {
+		s.Node.Sleep(s.Node.Context, Interval)
+	}
+	s.Table.Lock()
+	defer s.Table.Unlock()
+	if confirmed {
+		j.aware[n] = true
+		s.Node.Wake()
+	} else {
+		delete(j.aware, n)
+	}
 }

@@ -131,3 +131,26 @@ func TestCreate_RemovalDuringPartition(t *testing.T) {
 		scenario.ExpectResumed(t, x.Node(5))
 	})
 }
+
+// TestCreate_WitnessesLeave: orderly leaves, in turn or at once, do not make a majority of the nodes that have missed a session.
+func TestCreate_WitnessesLeave(t *testing.T) {
+	for _, pause := range []time.Duration{0, 10 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			x := clustertest.Open(t, 5, clustertest.Options{Latency: time.Millisecond})
+			x.Node(4).Kill()
+			x.Node(5).Kill()
+			scenario.Sleep(15 * time.Second)
+			scenario.ExpectNewSession(t, x.Node(1))
+			results := make(chan error, 2)
+			for _, n := range []*clustertest.Node{x.Node(2), x.Node(3)} {
+				go func() { results <- n.Admin("cluster", "leave", "node="+n.Name, "--timeout=2") }()
+				scenario.Sleep(pause)
+			}
+			if first, second := <-results, <-results; first == nil && second == nil {
+				t.Error("both nodes have left")
+			} else if pause > 0 && (first != nil || !strings.Contains(second.Error(), "would become a quorum")) {
+				t.Errorf("got %v and %v", first, second)
+			}
+		})
+	}
+}

@@ -130,7 +130,7 @@ func (d *Directory) become(id membership.Node, incarnation uint32, joined bool) 
 
 // Leave implements membership.Directory.
 func (d *Directory) Leave(ctx context.Context, id membership.Node) error {
-	self, _ := d.Self()
+	self, incarnation := d.Self()
 	if id == self {
 		d.mu.Lock()
 		d.own.leaving = id
@@ -145,6 +145,9 @@ func (d *Directory) Leave(ctx context.Context, id membership.Node) error {
 			return nil, fmt.Errorf("%w: %s", membership.ErrUnknown, id)
 		}
 		if id == self {
+			if r := b.Members[id]; r.Highest > incarnation {
+				return nil, fmt.Errorf("%w: incarnation %d of %s runs at %s", membership.ErrFenced, r.Highest, r.Name, r.Address)
+			}
 			if err := d.needed(b); err != nil {
 				return nil, err
 			}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -64,6 +65,8 @@ type Directory struct {
 	cancel  context.CancelFunc
 	done    sync.WaitGroup
 	closing sync.Once
+	// adopting is held from the comparison of another book with this node's copy until it has replaced that. It precedes mu.
+	adopting sync.Mutex
 
 	mu    sync.Mutex
 	self  membership.Member
@@ -186,6 +189,51 @@ func (d *Directory) Changed() <-chan struct{} {
 
 // Lost implements membership.Directory.
 func (d *Directory) Lost() <-chan error { return d.feed.lost }
+
+// knownBook returns this node's copy of the book. The one on its disk is older if that is full.
+func (d *Directory) knownBook() *book {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.book
+}
+
+// Export implements membership.Directory.
+func (d *Directory) Export() []byte {
+	text, _ := json.Marshal(d.knownBook()) // strings and numbers always encode
+	return text
+}
+
+// Merge implements membership.Directory. If etcd has lost these changes too, the next read restores them.
+func (d *Directory) Merge(exported []byte) error {
+	other := new(book)
+	if err := json.Unmarshal(exported, other); err != nil {
+		return fmt.Errorf("etcd: malformed list of members: %w", err)
+	}
+	d.adopting.Lock()
+	defer d.adopting.Unlock()
+	switch mine := d.knownBook(); {
+	case mine.knows(moment{other.ID, other.Revision}):
+		return nil
+	case !other.knows(moment{mine.ID, mine.Revision}):
+		other = d.combine(mine, other)
+	}
+	d.disk.saveBook(other, d.options.Log)
+	d.mu.Lock()
+	d.book = other
+	d.mu.Unlock()
+	d.publish()
+	poke(d.reread)
+	return nil
+}
+
+// combine merges a book with one from before etcd lost its data.
+func (d *Directory) combine(present, old *book) *book {
+	merged := merge(rand.Text(), present, old)
+	if former := present.predecessor(old); former != d.disk.load().ID {
+		delete(merged.Members, former)
+	}
+	return merged
+}
 
 // apply makes a snapshot this node's view, and checks the node's announcement against it.
 func (d *Directory) apply(s *snapshot) {

@@ -22,7 +22,7 @@
 // Each node keeps a copy of the book in its data directory. While etcd is out of reach the node uses that copy. When
 // etcd has lost the book, or has an older one from a backup, the first node to notice writes back what is missing. Two
 // books are merged as sets with removals, as in Bieniusa et al., "An optimized conflict-free replicated set" (2012).
-// Etcd's data is thus never the only copy.
+// Etcd's data is thus never the only copy. A node that changes machines brings its own copy along (Directory.Merge).
 //
 // # Seats
 //

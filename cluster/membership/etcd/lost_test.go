@@ -161,3 +161,24 @@ func TestState(t *testing.T) {
 		t.Errorf("a damaged file gives %v", err)
 	}
 }
+
+// TestMerge_RestoresLostJoin: etcd has lost a join, and the machine that has refilled it had missed that.
+func TestMerge_RestoresLostJoin(t *testing.T) {
+	w := newWorld(t, server(t), "merge")
+	a, _ := w.up("a")
+	_ = a.Close()
+	b, _ := w.up("b")
+	exported := b.Export()
+	_ = b.Close()
+	w.raw(func(ctx context.Context, c *clientv3.Client) error {
+		_, err := c.Delete(ctx, a.keys.all, clientv3.WithPrefix())
+		return err
+	})
+	a, _ = w.up("a")
+	w.sees(1, 1, a)
+	if err := a.Merge(exported); err != nil {
+		t.Fatal(err)
+	}
+	c, _ := w.up("c")
+	w.sees(3, 2, a, c)
+}

@@ -2,7 +2,6 @@ package etcd
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -113,16 +112,16 @@ func (d *Directory) read(ctx context.Context, c *clientv3.Client) (*snapshot, er
 		if err != nil {
 			return nil, err
 		}
-		mine := d.disk.load()
-		if !mine.Joined || mine.Book.ID == "" || s.book.knows(moment{mine.Book.ID, mine.Book.Revision}) {
+		d.adopting.Lock()
+		mine := d.knownBook()
+		if !d.disk.load().Joined || mine.ID == "" || s.book.knows(moment{mine.ID, mine.Revision}) {
 			d.apply(s)
+			d.adopting.Unlock()
 			return s, nil
 		}
-		merged := merge(rand.Text(), s.book, mine.Book)
-		if former := s.book.predecessor(mine.Book); former != mine.ID {
-			delete(merged.Members, former)
-		}
-		d.options.Log.Warn("etcd has lost cluster members; restoring them", "known", len(mine.Book.Members), "found", len(s.book.Members), "now", len(merged.Members))
+		d.adopting.Unlock()
+		merged := d.combine(s.book, mine)
+		d.options.Log.Warn("etcd has lost cluster members; restoring them", "known", len(mine.Members), "found", len(s.book.Members), "now", len(merged.Members))
 		if _, err := d.write(ctx, c, s, merged); err != nil {
 			return nil, err
 		}
@@ -141,6 +140,7 @@ func (d *Directory) write(ctx context.Context, c *clientv3.Client, s *snapshot, 
 	for id := range s.book.Members {
 		if _, stays := b.Members[id]; !stays {
 			ops = append(ops, clientv3.OpDelete(d.keys.member(id)), clientv3.OpDelete(d.keys.lease(id)))
+			as = append(as, s.unchanged(d.keys.member(id)))
 		}
 	}
 	r, err := c.Txn(ctx).If(as...).Then(ops...).Commit()

@@ -82,7 +82,7 @@ func (st *stateStore) update(change func(s *state)) error {
 }
 
 // saveBook stores a book and logs the first of consecutive failures. The caller holds
-// Directory.reading, which guards unsaved.
+// Directory.adopting, which guards unsaved.
 func (st *stateStore) saveBook(b *book, log *slog.Logger) {
 	err := st.update(func(s *state) { s.Book = b })
 	if err != nil && !st.unsaved {

@@ -34,6 +34,7 @@ var cases = []part{
 	{"RenamedWhileCut", renamedWhileCut},
 	{"RemovedWhileCut", removedWhileCut},
 	{"FencedWhileCut", fencedWhileCut},
+	{"MergeWhileCut", mergeWhileCut},
 	{"Registers", swapping},
 }
 
@@ -331,6 +332,7 @@ func failover(x *bench) {
 	}
 	x.want(announce(moved, as(ida, 5, "a")), nil)
 	x.lost(a, membership.ErrFenced)
+	x.want(leave(a, ida), membership.ErrFenced)
 	x.until(b, "the node on its new machine, whose own node leads", func(v *membership.View) bool {
 		m, _ := v.Member(ida)
 		return m.Alive && m.Incarnation == 5 && m.Machine == "a:1" && host.Leader()

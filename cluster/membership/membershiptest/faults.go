@@ -109,3 +109,19 @@ func fencedWhileCut(x *bench) {
 	}
 	x.quiet(c)
 }
+
+// mergeWhileCut: a machine learns of a join from the export of another, and does not go back to an older one.
+func mergeWhileCut(x *bench) {
+	a, _ := x.up("a")
+	old := a.Export()
+	x.w.Cut("a", true)
+	b, idb := x.up("b")
+	for _, exported := range [][]byte{b.Export(), old} {
+		x.want(a.Merge(exported), nil)
+		if _, is := a.View().Member(idb); !is || a.View().Revision != b.View().Revision {
+			x.Fatalf("got %+v", a.View())
+		}
+	}
+	x.w.Cut("a", false)
+	x.sees(a, idb, true)
+}

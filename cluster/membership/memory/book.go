@@ -91,6 +91,13 @@ func (b *Book) Renew(name string) {
 	delete(b.disks, name)
 }
 
+// Rewind replaces the last known view of a stopped node, as if it started next on a machine that has this one.
+func (b *Book) Rewind(name string, v *membership.View) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.disks[name].view = v
+}
+
 // Cut makes the book unreachable for a node, or reachable again.
 func (b *Book) Cut(name string, cut bool) {
 	b.mu.Lock()

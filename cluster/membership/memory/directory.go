@@ -2,8 +2,10 @@ package memory
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -205,6 +207,9 @@ func (d *Directory) Leave(ctx context.Context, id membership.Node) error {
 	if e == nil {
 		return fmt.Errorf("%w: %s", membership.ErrUnknown, id)
 	}
+	if id == d.disk.id && e.Incarnation > d.disk.incarnation {
+		return fmt.Errorf("%w: incarnation %d of %s runs at %s", membership.ErrFenced, e.Incarnation, e.Name, e.Address)
+	}
 	delete(b.members, id)
 	b.revision++
 	if id == d.disk.id {
@@ -255,6 +260,36 @@ func (d *Directory) View() *membership.View {
 	d.book.mu.Lock()
 	defer d.book.mu.Unlock()
 	return d.view
+}
+
+// Export implements membership.Directory.
+func (d *Directory) Export() []byte {
+	v := d.View()
+	members := slices.Clone(v.Members)
+	for i := range members {
+		members[i].Alive = false
+	}
+	text, _ := json.Marshal(membership.View{Revision: v.Revision, Members: members}) // strings and numbers always encode
+	return text
+}
+
+// Merge implements membership.Directory.
+func (d *Directory) Merge(exported []byte) error {
+	var other membership.View
+	if err := json.Unmarshal(exported, &other); err != nil {
+		return err
+	}
+	d.book.mu.Lock()
+	defer d.book.mu.Unlock()
+	if v := *d.view; other.Revision > v.Revision {
+		for i, m := range other.Members {
+			known, _ := v.Member(m.ID)
+			other.Members[i].Alive = known.Alive
+		}
+		v.Revision, v.Members = other.Revision, other.Members
+		d.show(&v)
+	}
+	return nil
 }
 
 // Changed implements membership.Directory.

@@ -17,6 +17,7 @@ const (
 	Backup             = "B" // routes: the store was restored from a backup
 	BackupEntry        = "b" // routes: a retained message of that backup, which the cluster may have replaced or deleted since
 	Lease              = "l" // lease: what the next incarnation has to wait for
+	Members            = "M" // members: the latest membership.Directory.Export
 	LinkMark           = "m" // peer: up to which number another node's messages are stored
 	Peer               = "p" // peer: the store has a handoff queue for a node
 	Joining            = "J" // table: the other members may not know this one yet; package sessions deletes it
@@ -27,12 +28,13 @@ const (
 	Former             = "u" // migrator: the subscriptions of a session that has left
 	Segments           = "s" // migrator: the parts of a session's queue that earlier owners still store
 	Drain              = "x" // recovery: the subscriptions of a session that was replaced
+	Removal            = "D" // recovery: subscriptions of a removed node, until its handoff queue is empty
 	Cursor             = "c" // spools: a parcel has arrived here, and its holder may not know that
 )
 
 // OfMember returns the letters of records that are valid only for the member that wrote them.
 func OfMember() []string {
-	return []string{GossipRecord, GossipPage, GossipMarks, Lease, LinkMark, Peer, Migration, NextOwnership, Former, Segments, Drain, Cursor}
+	return []string{GossipRecord, GossipPage, GossipMarks, Lease, Members, LinkMark, Peer, Migration, NextOwnership, Former, Segments, Drain, Removal, Cursor}
 }
 
 // NodeName returns the beginning of the name of a record about a node.

@@ -1,0 +1,81 @@
+package recovery
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/routing/subtrie"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/gossip"
+	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/transport/format"
+	"github.com/lunemq/lunemq/cluster/transport/wire"
+)
+
+// removal is a peer that is no member any longer.
+type removal struct {
+	waits bool // awaitSuccessors runs
+	// lines has a number for each node that has joined meanwhile. This node's messages above it were routed there, too.
+	lines map[membership.Node]uint64
+
+	// Set by Removing:
+	subs    *subtrie.Trie[string] // of its sessions, by name
+	groups  map[group][]string    // the members among its sessions
+	records []string              // the names of its pages in the store
+}
+
+type group struct {
+	mountpoint string
+	share      mqtt.Share
+}
+
+// removalPage is a record format.Removal. The gossip log of a removed node is deleted before its handoff queue is empty, and the
+// next incarnation may have to divide the rest.
+type removalPage struct {
+	Subscriptions map[string][]byte          `cbor:"1,keyasint,omitempty"` // keys and values of table.Subscription
+	Lines         map[membership.Node]uint64 `cbor:"2,keyasint,omitempty"`
+}
+
+// subscriptionsPerPage bounds the size of a removalPage.
+const subscriptionsPerPage = 1000
+
+// add adds a page that has this name in the store.
+func (x *removal) add(record string, page removalPage) {
+	x.records = append(x.records, record)
+	maps.Copy(x.lines, page.Lines)
+	for key, value := range page.Subscriptions {
+		name, sub, ok := parseSubscription(gossip.Record{Key: key, Value: value})
+		if mountpoint := format.ParseSession(name).Mountpoint; ok && sub.ShareName == "" {
+			x.subs.Insert(mountpoint, sub, name)
+		} else if ok {
+			g := group{mountpoint, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}}
+			x.groups[g] = append(x.groups[g], name)
+		}
+	}
+}
+
+// saveRemoval completes the removal of a node with the pages of earlier incarnations, and with subs, which it submits to the store.
+func (r *Recovery) saveRemoval(n membership.Node, subs []gossip.Record) {
+	x, prefix := r.removed[n], format.NodeName(format.Removal, n)
+	x.subs, x.groups = subtrie.New[string](), map[group][]string{}
+	if err := r.node.EachRecord(prefix, func(name string, value []byte) error {
+		var page removalPage
+		err := wire.Unmarshal(value, &page)
+		x.add(prefix+name, page)
+		return err
+	}); err != nil {
+		r.node.Log.Error("cluster: cannot read the subscriptions of a removed node; messages that wait for it may be dropped", "err", err)
+	}
+	for part := range slices.Chunk(subs, subscriptionsPerPage) {
+		name, page := fmt.Sprint(prefix, len(x.records)), removalPage{map[string][]byte{}, x.lines}
+		for _, s := range part {
+			page.Subscriptions[s.Key] = s.Value
+		}
+		x.add(name, page)
+		var b store.Batch
+		b.PinRecord(name, wire.Marshal(page)) // the deletion of the log frees more
+		b.Submit(r.node.Store, r.node.Committed)
+	}
+}
