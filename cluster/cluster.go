@@ -120,6 +120,8 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	links.Addressed, links.Hold, links.Unpublished = c.migrator.Addressed, c.migrator.Hold, c.retained.Unpublished
 	c.wills.TakenOver, c.migrator.FlushWills = c.sessions.TakenOver, c.wills.Flush
 	c.migrator.RoutesStale = c.remote.Stale
+	c.recovery.Opened, c.spools.Replicated = c.sessions.Opened(), c.lease.Replicated()
+	c.lease.Uninformed = func() bool { return c.recovery.Learner() && c.sessions.Joining() }
 	c.local.Changed = c.migrator.Subscribed
 	c.table.Watch(func([]gossip.Change) { c.open() })
 	c.members.Events = members.Events{Added: c.remote.Load, Presence: c.remote.Reload, Members: c.migrator.Members,

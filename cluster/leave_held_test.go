@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -14,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/cluster"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -193,5 +195,70 @@ func TestLeave_LatePublish(t *testing.T) {
 		}
 		n.Shutdown()
 		scenario.Expect(t, c, "stays")
+	})
+}
+
+// TestLeave_SharedMessagesOfANodeThatIsDown: it must learn the other members of the group before it empties its handoff queue.
+func TestLeave_SharedMessagesOfANodeThatIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 4, clustertest.Options{Latency: time.Millisecond})
+		scenario.Reconnect(t, x.Node(3), scenario.CleanStart).Subscribe(mqtt.ExactlyOnce, "$share/g/a")
+		pub := scenario.Publisher(x, 1)
+		scenario.Converge(x)
+		scenario.CutLink(x, 1, 3)
+		scenario.PublishEach(t, pub, "m")
+		x.Node(1).Kill()
+		x.Heal()
+		scenario.Sleep(15 * time.Second)
+		must(t, x.Node(3).Leave())
+		c := scenario.Reconnect(t, x.Node(2), scenario.CleanStart)
+		c.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
+		x.Node(1).Start()
+		scenario.Converge(x)
+		scenario.Expect(t, c, "m")
+	})
+}
+
+// TestLeave_GrantsOutliveTheirNodes: the lease of node 3 rests on two nodes that leave.
+func TestLeave_GrantsOutliveTheirNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := scenario.StartReplicated(t, 5, clustertest.Options{Replicas: func(name string, r *cluster.Replication) {
+			if strings.ContainsAny(name, "45") {
+				r.Failover = 0 // or the SUBACK would wait for the grants to them, which here end at the same time
+			}
+		}})
+		c := scenario.Reconnect(t, x.Node(1), scenario.Persistent("c"))
+		scenario.CutLink(x, 3, 1)
+		scenario.CutLink(x, 3, 2)
+		scenario.Sleep(2 * scenario.FailoverAfter)
+		for _, n := range []*clustertest.Node{x.Node(4), x.Node(5)} {
+			must(t, n.Admin("cluster", "leave", "node="+n.Name))
+		}
+		scenario.Sleep(100 * time.Millisecond)
+		if !x.Node(3).Cluster.Lease().Held() {
+			t.Fatal("the lease has ended already")
+		}
+		c.Subscribe(mqtt.ExactlyOnce, "a")
+		if x.Node(3).Cluster.Lease().Held() {
+			t.Error("a node without the subscription has a lease after the SUBACK")
+		}
+	})
+}
+
+// TestLeave_WaitsForItsReplicas: the caller may stop the machine as soon as the command succeeds.
+func TestLeave_WaitsForItsReplicas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		replaced := time.Now().Add(time.Minute)
+		x := scenario.StartReplicated(t, 5, clustertest.Options{Replicas: func(_ string, r *cluster.Replication) {
+			r.Needed = func() bool { return time.Now().Before(replaced) }
+		}})
+		if err := x.Node(5).Leave(); err == nil || !strings.Contains(err.Error(), "still has replicas") {
+			t.Errorf("got %v", err)
+		}
+		scenario.Sleep(time.Until(replaced) - 5*time.Second)
+		must(t, x.Node(4).Leave())
+		if early := time.Until(replaced); early > 0 {
+			t.Errorf("the command has succeeded %v early", early)
+		}
 	})
 }

@@ -189,3 +189,24 @@ func TestNewMember_UnknownToPresentOwner(t *testing.T) {
 		scenario.Expect(t, c, "from the new member")
 	})
 }
+
+// TestNewMember_GivesNoLeaseToAMinority: two nodes join on the side of a partition that misses subscriptions.
+func TestNewMember_GivesNoLeaseToAMinority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := scenario.StartReplicated(t, 5, clustertest.Options{})
+		must(t, x.Node(4).Leave())
+		must(t, x.Node(5).Leave())
+		scenario.Converge(x)
+		for n := 3; n <= 5; n++ {
+			scenario.CutLink(x, 1, n)
+			scenario.CutLink(x, 2, n)
+		}
+		scenario.Sleep(2 * scenario.FailoverAfter)
+		x.Node(4).Start()
+		x.Node(5).Start()
+		scenario.Sleep(2 * scenario.FailoverAfter)
+		if x.Node(3).Cluster.Lease().Held() {
+			t.Error("the minority has a lease")
+		}
+	})
+}

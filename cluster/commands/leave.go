@@ -50,14 +50,24 @@ func (c *Commands) leave(ctx context.Context, x *admin.Call, stop func()) (admin
 			return nil, errors.New(first + ". Use --yes to leave anyway")
 		}
 	}
-	defer c.report(time.Duration(every)*time.Second, x.Progress)()
-	text := c.outcome(c.Node.Self)
-	if err = c.depart(ctx, x.Bool("kill_sessions", false), force); err != nil {
+	text, endReport := c.outcome(c.Node.Self), c.report(time.Duration(every)*time.Second, x.Progress)
+	err = c.depart(ctx, x.Bool("kill_sessions", false), force)
+	endReport()
+	if err != nil {
 		return nil, err
 	}
-	time.AfterFunc(100*time.Millisecond, stop) // the answer goes first
+	defer time.AfterFunc(100*time.Millisecond, stop) // the answer goes first
+	for needed := c.Node.Replication.Needed; needed != nil && !force && needed(); {
+		if !c.Node.Sleep(ctx, pause) {
+			return nil, errHasReplicas
+		}
+	}
 	return text, nil
 }
+
+// errHasReplicas keeps the caller from stopping the machine. Two that leave at once may have the quorum of a store.
+var errHasReplicas = errors.New("this node has left, but its machine still has replicas of other nodes: leave it running; " +
+	"it stops by itself when they are replaced, and cluster show on another node says what that needs")
 
 // outcome returns the answer for a running node that is about to leave. The last line is VerneMQ's answer.
 func (c *Commands) outcome(n membership.Node) admin.Text {

@@ -59,6 +59,7 @@ func (n *node) parts(d membership.Directory, name string) cluster.Parts {
 		p.Replication.FailoverAfter, p.Replication.Tenure = cfg.Replication.FailoverAfter, n.replication.machine.Tenure
 		if name == n.member.Name { // a node that has failed over has replicas
 			p.Replication.Unreplicated = func() error { return n.replication.machine.Unreplicated(d.View(), cfg.founders()) }
+			p.Replication.Needed = n.replication.machine.Needed
 		}
 	}
 	if n.standalone { // other nodes must not see this start, which has no incarnation number of its own

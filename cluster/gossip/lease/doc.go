@@ -27,7 +27,11 @@
 // its cluster.failover_after of the successor's election. The store has that setting, and shows whether the predecessor has
 // stopped or ran on the same machine, in which case nothing waits (predecessor.go).
 //
-// A new node gets its first lease when its store is replicated.
+// # Joins and leaves
+//
+// A new node gets its first lease when its store is replicated. Quorums intersect only across one change of the members. So a new
+// node grants nothing before it has the records of the others, and when a member leaves, the others assume that it has just granted a
+// lease to each of them.
 //
 // Clocks need not agree, but their rates must not differ by more than a sixteenth.
 //

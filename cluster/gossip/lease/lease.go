@@ -29,6 +29,9 @@ const retryInterval = 100 * time.Millisecond
 
 // Lease is this node's lease, and its grants to other nodes. Safe for concurrent use; its lock is a leaf.
 type Lease struct {
+	// Uninformed reports whether this node is new, and may lack subscriptions that a quorum has. Set before Run.
+	Uninformed func() bool
+
 	node    *local.Node
 	table   *table.Table
 	members *members.Members
@@ -47,6 +50,8 @@ type Lease struct {
 	renewed  chan struct{}                 // closed and replaced when expiry changes
 	received map[membership.Node]time.Time // expiry of the latest grant from each node, including this one
 	granted  map[holder]time.Time          // expiry of the grants to other nodes
+	known    []membership.Member           // as of the last followMembers
+	leftEnd  time.Time                     // until when the grants of former members may be valid
 	pending  []propagation                 // for the next round of propagate
 	running  bool                          // a goroutine starts these rounds
 
@@ -267,6 +272,7 @@ func (l *Lease) receive(from membership.Node, expiry time.Time) {
 
 // update derives the expiry of the lease from the grants. Called with mu held.
 func (l *Lease) update() {
+	l.followMembers()
 	old := l.expiry.Load()
 	if errors.Is(l.reason(), ErrUnreplicated) {
 		return
@@ -296,6 +302,17 @@ func (l *Lease) update() {
 	if expiry.After(*old) {
 		l.setExpiry(&expiry)
 	}
+}
+
+// followMembers updates leftEnd. Called with mu held.
+func (l *Lease) followMembers() {
+	view := l.node.Directory.View()
+	for _, m := range l.known {
+		if _, stays := view.Member(m.ID); !stays {
+			l.leftEnd = time.Now().Add(withDrift(l.term))
+		}
+	}
+	l.known = view.Members
 }
 
 // setExpiry is called with mu held.

@@ -143,16 +143,20 @@ func (l *Lease) allConfirm(ctx context.Context, all []membership.Node, at positi
 	})...) == nil
 }
 
-// revoke waits until each grant of this node so far, also of earlier incarnations, has expired, or its holder has reached a
-// position.
+// revoke waits until each grant of this node so far, also of earlier incarnations and of former members, has expired, or its
+// holder has reached a position.
 func (l *Lease) revoke(ctx context.Context, at position) error {
 	l.mu.Lock()
 	maps.DeleteFunc(l.granted, func(_ holder, expiry time.Time) bool { return time.Since(expiry) > 0 })
-	grants := maps.Clone(l.granted)
+	l.followMembers()
+	grants, unknownEnd := maps.Clone(l.granted), l.leftEnd
 	l.mu.Unlock()
-	if time.Until(l.earlier.grantsEnd) > 0 {
+	if l.earlier.grantsEnd.After(unknownEnd) {
+		unknownEnd = l.earlier.grantsEnd
+	}
+	if time.Until(unknownEnd) > 0 {
 		for _, n := range l.memberIDs() {
-			grants[holder{node: n}] = l.earlier.grantsEnd
+			grants[holder{node: n}] = unknownEnd
 		}
 	}
 	var all sync.WaitGroup

@@ -61,7 +61,10 @@ type request struct {
 	incarnation uint32
 }
 
-var errNotLeader = errors.New("a quorum of its replicas does not follow it")
+var (
+	errNotLeader = errors.New("a quorum of its replicas does not follow it")
+	errNoVoter   = errors.New("it is still joining, or has left")
+)
 
 // call sends a request to a node, which may be this one.
 func (l *Lease) call(ctx context.Context, to membership.Node, q request) (a request, err error) {
@@ -106,6 +109,9 @@ func (l *Lease) serve(ctx context.Context, from membership.Node, body []byte, w 
 // grant records a grant, and returns its term. The position must be read afterwards: a grant that revoke misses then has
 // its subscriptions.
 func (l *Lease) grant(to holder, term time.Duration) (time.Duration, error) {
+	if _, member := l.node.Directory.View().Member(l.node.Self); !member || l.Uninformed() {
+		return 0, errNoVoter
+	}
 	term = min(term, cmp.Or(l.term, term), l.tenure())
 	if term <= 0 {
 		return 0, errNotLeader

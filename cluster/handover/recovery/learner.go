@@ -46,3 +46,6 @@ func (r *Recovery) promote(view *membership.View) error {
 	r.learner.Store(false)
 	return nil
 }
+
+// Learner reports whether this node is new, and counts in no quorum yet.
+func (r *Recovery) Learner() bool { return r.learner.Load() }

@@ -45,7 +45,7 @@ func (r *Recovery) PassOrphans(ctx context.Context) {
 }
 
 // serveOrphans handles call.Orphans. A node that still has the records of the removed owner would not know orphans as such.
-func (r *Recovery) serveOrphans(_ context.Context, _ membership.Node, request []byte, _ io.Writer) error {
+func (r *Recovery) serveOrphans(ctx context.Context, _ membership.Node, request []byte, _ io.Writer) error {
 	var q orphansRequest
 	switch err := wire.Unmarshal(request, &q); {
 	case err != nil:
@@ -55,7 +55,12 @@ func (r *Recovery) serveOrphans(_ context.Context, _ membership.Node, request []
 	case r.node.Directory.View().Revision < q.Revision || r.RemovalPending():
 		return errRemoving
 	}
-	return nil
+	select {
+	case <-r.Opened: // so its store is replicated
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // awaitPassing waits until a PassOrphans that runs has returned. Its target may have begun to leave since it agreed, and

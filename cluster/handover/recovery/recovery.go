@@ -26,6 +26,9 @@ import (
 
 // Recovery is this node's part in recoveries. Safe for concurrent use; callers hold no lock unless a method says so.
 type Recovery struct {
+	// Opened is closed when clients can register. Set before Start.
+	Opened <-chan struct{}
+
 	node     *local.Node
 	table    *table.Table
 	members  *members.Members

@@ -152,6 +152,11 @@ func (r *Recovery) Removed(p *peer.Peer) {
 	r.emptying.Add(1)
 	r.node.Go(func() {
 		defer r.emptying.Add(-1)
+		select {
+		case <-r.Opened: // until then this node may not know the other members of share groups
+		case <-r.node.Context.Done():
+			return
+		}
 		p.Remove(&last, func(m *mqtt.Message, to peer.Address, b *router.Batch) {
 			found.Reset()
 			if to.Kind != 0 {

@@ -89,3 +89,10 @@ func (s *Sessions) confirmJoin(j *joining, n membership.Node) {
 		delete(j.aware, n)
 	}
 }
+
+// Joining reports whether this node is new, and may lack the records of several members.
+func (s *Sessions) Joining() bool {
+	s.Table.Lock()
+	defer s.Table.Unlock()
+	return s.joining != nil
+}

@@ -78,6 +78,11 @@ func (x *Mover) serveOffer(ctx context.Context, from membership.Node, request []
 
 // receive imports parcels until the holder has no more.
 func (x *Mover) receive(ctx context.Context, c *cursor, q offerRequest) error {
+	select {
+	case <-x.Replicated:
+	default:
+		return fmt.Errorf("%w: the store of this node is not replicated yet", spool.ErrDeclined)
+	}
 	for more := true; more; {
 		if x.leaving.Load() {
 			return fmt.Errorf("%w: %w", spool.ErrDeclined, spool.ErrLeaving)

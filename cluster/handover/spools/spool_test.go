@@ -20,6 +20,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/delayed"
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 	"github.com/lunemq/lunemq/cluster/transport/format"
@@ -400,5 +401,34 @@ func TestDelayed_ReachesOtherNodesOnTime(t *testing.T) {
 			t.Errorf("retained: %q", got)
 		}
 		scenario.Expect(t, c)
+	})
+}
+
+// TestLeave_SkipsUnreplicatedNode: the only other node is new, and its store has no replicas yet.
+func TestLeave_SkipsUnreplicatedNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var unreplicated atomic.Bool
+		x, db := openWithSink(t, 2, clustertest.Options{Failover: 15 * time.Second, FailoverAfter: 5 * time.Second,
+			Replicas: func(_ string, r *cluster.Replication) {
+				r.Unreplicated = func() error {
+					if unreplicated.Load() {
+						return errors.New("no replicas")
+					}
+					return nil
+				}
+			}})
+		db.down.Store(true)
+		db.publish(x.Node(1).Node, "a", "x", 0)
+		x.Node(2).Kill()
+		unreplicated.Store(true)
+		x.Node(2).Start()
+		if err := x.Node(1).Leave(); err == nil || !strings.Contains(err.Error(), "not replicated") {
+			t.Fatalf("got %v", err)
+		}
+		unreplicated.Store(false)
+		if err := x.Node(1).Leave(); err != nil {
+			t.Fatal(err)
+		}
+		db.check(t, 0)
 	})
 }

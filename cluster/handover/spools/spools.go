@@ -17,6 +17,9 @@ import (
 
 // Mover moves the entries of this node's spools, and takes those of others. Safe for concurrent use.
 type Mover struct {
+	// Replicated is lease.Lease.Replicated. Set before Start.
+	Replicated <-chan struct{}
+
 	node      *local.Node
 	members   *members.Members
 	calls     *call.Calls

@@ -121,6 +121,8 @@ type Replication struct {
 	Tenure func(n membership.Node) time.Duration
 	// Unreplicated returns an error while this node must wait for the first replicas of its store; nil = never.
 	Unreplicated func() error
+	// Needed is placement.Machine.Needed; nil for a node that has failed over.
+	Needed func() bool
 	// Standalone is set if the node runs without other machines. It stores nothing, and has no links.
 	Standalone bool
 	// Summary is placement.Machine.Summary.

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -383,5 +384,37 @@ func TestAcceptance_ReplicasGrow(t *testing.T) {
 		x.AwaitReplicated()
 		x.CheckReplicas(n - 1)
 	}
+	x.CheckIntact(subs, 1)
+}
+
+// TestAcceptance_ReplicasLeaveTogether: three of five machines are stopped as soon as their cluster leave returns, as by Kubernetes.
+// In any order of the ring, they have the quorum of a store that stays.
+func TestAcceptance_ReplicasLeaveTogether(t *testing.T) {
+	x := e2etest.NewCluster(t)
+	x.Replicas, x.Peers = 0, 1
+	for n := 1; n <= 5; n++ {
+		x.Start(n)
+		x.AwaitConverged()
+	}
+	x.AwaitReplicated()
+	subs := x.Subscribers(5, 1)
+	x.AwaitConverged()
+	for i, s := range subs {
+		s.Connect(1 + i)
+	}
+	x.Queue(subs)
+	var leaving sync.WaitGroup
+	for n := 3; n <= 5; n++ {
+		leaving.Go(func() {
+			if out, err := x.Admin(n, "cluster", "leave", "node="+x.Name(n)); err != nil {
+				t.Errorf("%v\n%s", err, out)
+			}
+			_ = x.Nodes[n].Cmd.Process.Kill()
+			_ = x.Nodes[n].Cmd.Wait()
+		})
+	}
+	leaving.Wait()
+	x.Nodes[3], x.Nodes[4], x.Nodes[5] = nil, nil, nil
+	x.AwaitReplicated()
 	x.CheckIntact(subs, 1)
 }
