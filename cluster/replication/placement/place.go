@@ -94,7 +94,7 @@ func (m *Machine) place() {
 		case ok && m.outdated(node, status):
 			m.drop(node)
 			m.wake()
-		case !ok || left && node == m.config.Self.ID:
+		case !ok || len(wanted) == 0 && node == m.config.Self.ID: // it may have left during this pass, and must keep running
 		case len(wanted) == 0:
 			m.drop(node)
 		case status.Leader == m.config.Self.ID:

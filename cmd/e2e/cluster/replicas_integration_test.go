@@ -407,7 +407,7 @@ func TestAcceptance_ReplicasLeaveTogether(t *testing.T) {
 	for n := 3; n <= 5; n++ {
 		leaving.Go(func() {
 			if out, err := x.Admin(n, "cluster", "leave", "node="+x.Name(n)); err != nil {
-				t.Errorf("%v\n%s", err, out)
+				t.Errorf("%v\n%s\n%s", err, out, x.Nodes[n].Log)
 			}
 			_ = x.Nodes[n].Cmd.Process.Kill()
 			_ = x.Nodes[n].Cmd.Wait()
