@@ -53,16 +53,17 @@ func (c *Commands) List(stop func()) []admin.Command {
 		{
 			Path: "cluster leave", Doc: "Remove a node from the cluster\n\n" +
 				"A running node migrates its sessions, their messages and its spools to the other nodes, then stops.\n" +
+				"Without --yes, the command also waits until other machines have replaced the replicas on this one.\n" +
 				"If the node is down and has not failed over, its sessions end, and their clients must subscribe again.\n" +
 				"Their queued messages are delivered only if it rejoins later (lunemq rejoin on its machine).\n\n" +
-				"If this command is interrupted (^C, a lost terminal), the node stays in the cluster, accepts\n" +
-				"clients again, and keeps the sessions that it has not migrated. Run it again to continue.", Changes: true,
+				"If this command is interrupted (^C, a lost terminal) during the migration, the node stays in the cluster,\n" +
+				"accepts clients again, and keeps the sessions that it has not migrated. Run it again to continue.", Changes: true,
 			Args: []admin.Arg{{Name: "node", Doc: "nodename of the node"}},
 			Flags: []admin.Flag{node,
 				{Name: "kill_sessions", Short: "k", Kind: admin.FlagBool, Doc: "disconnect connected clients; without this flag, a node that has any refuses to leave"},
 				{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "leave even if the embedded etcd loses its quorum, if a second node is unreachable, or if messages queued on a failed node with replicas are lost; without this flag, the error says what to do first"},
 				{Name: "summary-interval", Short: "i", Kind: admin.FlagValue, Doc: "seconds between updates of the progress on a terminal (default 1)"},
-				{Name: "timeout", Short: "t", Kind: admin.FlagValue, Doc: "time limit for migrating the sessions and spools, in seconds (default 60)"}},
+				{Name: "timeout", Short: "t", Kind: admin.FlagValue, Doc: "time limit for migrating the sessions, spools and replicas, in seconds (default 60)"}},
 			Run: func(ctx context.Context, x *admin.Call) (admin.Result, error) {
 				return c.leave(ctx, x, stop)
 			},

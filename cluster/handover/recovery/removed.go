@@ -152,9 +152,8 @@ func (r *Recovery) Removed(p *peer.Peer) {
 	r.emptying.Add(1)
 	r.node.Go(func() {
 		defer r.emptying.Add(-1)
-		select {
-		case <-r.Opened: // until then this node may not know the other members of share groups
-		case <-r.node.Context.Done():
+		p.Detach()
+		if p.Status().Waiting > 0 && !r.awaitGroups() {
 			return
 		}
 		p.Remove(&last, func(m *mqtt.Message, to peer.Address, b *router.Batch) {
@@ -191,4 +190,20 @@ func (r *Recovery) Removed(p *peer.Peer) {
 			return false
 		})
 	})
+}
+
+// awaitGroups waits until a node that has just started has the routes of the members that run. Until then it would find no other
+// member for the message of a share group. It returns false if the node stops.
+func (r *Recovery) awaitGroups() bool {
+	select {
+	case <-r.Opened:
+		return true
+	default:
+	}
+	select {
+	case <-r.Opened: // which gives up on a member without a link
+	case <-r.node.Context.Done():
+		return false
+	}
+	return r.table.Until(r.node.Context, func() bool { return r.members.Current() && !r.migrator.RoutesStale() }) == nil
 }
