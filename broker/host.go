@@ -296,6 +296,15 @@ func (h *Host) Core() *core.Broker { return h.broker.core }
 // x.Command must not contain secrets.
 func (h *Host) Audit(x web.Action) { h.broker.admin.Audit.Record(x) }
 
+// AwaitAudit waits until a tenant is within its log quota. A plugin calls it before an action that it will Audit, because
+// such lines are never omitted. It fails if ctx ends or the broker stops first.
+func (h *Host) AwaitAudit(ctx context.Context, mountpoint string) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(h.broker.ctx, cancel)()
+	return h.broker.log.AwaitQuota(ctx, mountpoint)
+}
+
 // Spans takes the steps of traced messages, for all nodes that run on this machine.
 func (h *Host) Spans() *span.Hub { return h.broker.core.Server.Spans }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/lunemq/lunemq/broker/transport/listener"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/telemetry/alarm"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // start opens the parts of the broker, each after those that it needs.
@@ -112,7 +113,7 @@ func (b *Broker) openDataDir(cfg *core.Config, alarms *alarm.List) error {
 func (b *Broker) prepare(replica *shared.Replica, alarms *alarm.List) {
 	b.records = records.New(replica, records.Deps{DataDir: b.config().DataDir, Log: b.log.Logger, Alarms: alarms, Applied: b.plugins.rebuildIfStale})
 	b.keys = admin.NewKeys(replica, keysConfig(b.config().Admin), rand.Reader)
-	b.admin = adminserver.New(adminserver.Deps{Version: b.program.Version, Log: b.log.Logger, Keys: b.keys, Routes: b.program.routes})
+	b.admin = adminserver.New(adminserver.Deps{Version: b.program.Version, Log: b.log.Log, Keys: b.keys, Routes: b.program.routes})
 }
 
 // caughtUp is called once, when the node has the shared records of the reachable members, or has none to ask.
@@ -195,6 +196,13 @@ func (b *Broker) assemble(parts core.Parts) error {
 	}
 	b.core, b.plugins.broker, c.Drained = c, b, b.plugins.endClose
 	b.admin.Audit.Open(c.Ledger)
+	b.log.LimitTenants(logs.Tenants{
+		Has: func(mountpoint string) bool { return c.Server.Tenants.Of(mountpoint) != nil },
+		ShortDisk: func() bool {
+			_, minFree := c.Pressure.ShortDisk()
+			return minFree > 0
+		},
+	})
 	b.settings.Deps = settings.Deps{Program: b.program, Plugins: &b.plugins, Records: b.records, Log: b.log.Logger, Metrics: c.Metrics,
 		Alarms: c.Alarms, Reloading: b.reloading, Changed: b.reconfigure}
 	for _, x := range b.program.Plugins {

@@ -30,8 +30,12 @@ func (e *endpoint) log(level slog.Level, msg string, more ...slog.Attr) {
 	}
 	r := slog.NewRecord(time.Now(), level, msg, 0)
 	r.AddAttrs(slog.String("client_id", i.Key.ClientID), slog.String("peer", peer), slog.String("listener", i.Through().Name))
-	if i.Key.Mountpoint != "" {
-		r.AddAttrs(slog.String("mountpoint", i.Key.Mountpoint))
+	mountpoint := i.Key.Mountpoint
+	if i.Key == (mqtt.SessionKey{}) && e.listener != nil { // before CONNECT
+		mountpoint = e.listener.Mountpoint
+	}
+	if mountpoint != "" {
+		r.AddAttrs(slog.String("mountpoint", mountpoint))
 	}
 	if i.Username != "" {
 		r.AddAttrs(slog.String("user", i.Username))

@@ -124,7 +124,7 @@ func (ls *Listeners) OpenWeb(serve func(Web) error) (ready []string, err error) 
 
 // openWebLocked opens one HTTP listener. Called with mu held.
 func (ls *Listeners) openWebLocked(spec listener.Spec, h listener.HTTP, started bool) (*openListener, error) {
-	d := &openListener{name: spec.Name, spec: ls.addCallbacks(spec)}
+	d := &openListener{name: spec.Name, spec: ls.addCallbacks(spec, "")}
 	limit, reserve := pressure.Descriptors()
 	d.spec.MaxDescriptor = limit - reserve/2 // so that administration works when clients have used up theirs
 	_, memory := ls.server.Pressure.Memory()
@@ -160,13 +160,17 @@ func (ls *Listeners) add(d *openListener) {
 
 // addCallbacks adds the broker's callbacks to a specification. They take no lock, since a listener
 // calls them while the broker may wait for it.
-func (ls *Listeners) addCallbacks(s listener.Spec) listener.Spec {
+func (ls *Listeners) addCallbacks(s listener.Spec, mountpoint string) listener.Spec {
+	log := ls.log
+	if mountpoint != "" {
+		log = log.With("mountpoint", mountpoint)
+	}
 	s.Gate, s.Keeper = ls.gate, ls.sockets
 	s.Events.Refused = func(peer netip.AddrPort, why listener.Refusal) {
 		ls.metrics.ConnectionsRefused.Inc(1)
 		ls.server.Journal.Add(trace.Refusal{At: time.Now(), Peer: peer, What: "connection", Answer: "closed",
 			Reason: "the limit " + why.String() + " is reached on " + s.Name})
-		ls.log.Warn("connection refused", "listener", s.Name, "peer", peer.String(), "limit", why.String())
+		log.Warn("connection refused", "listener", s.Name, "peer", peer.String(), "limit", why.String())
 	}
 	s.Events.Throttled = func() { ls.metrics.MaxConnectionRateReached.Inc(1) }
 	s.Events.Failed = func(err error) {
@@ -185,10 +189,10 @@ func (ls *Listeners) addCallbacks(s listener.Spec) listener.Spec {
 			ls.metrics.SocketError.Inc(1)
 		}
 		if wrong := (*mqtt.Error)(nil); errors.As(err, &wrong) {
-			ls.log.Warn("connection closed: the client's protocol does not match the listener", "listener", s.Name, "peer", peer.String(), "err", wrong.Err)
+			log.Warn("connection closed: the client's protocol does not match the listener", "listener", s.Name, "peer", peer.String(), "err", wrong.Err)
 			return
 		}
-		ls.log.Info("handshake failed", "listener", s.Name, "peer", peer.String(), "err", err)
+		log.Info("handshake failed", "listener", s.Name, "peer", peer.String(), "err", err)
 	}
 	s.Events.Reloaded = func(err error) { ls.certificatesReloaded(s.Name, err) }
 	s.Events.Revoked = func(list []listener.Revocation) { ls.disconnectRevoked(s.Name, list) }
@@ -198,7 +202,7 @@ func (ls *Listeners) addCallbacks(s listener.Spec) listener.Spec {
 
 // openLocked opens one listener for clients. Called with mu held.
 func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openListener, error) {
-	d := &openListener{name: spec.Name, client: c, spec: ls.addCallbacks(spec)}
+	d := &openListener{name: spec.Name, client: c, spec: ls.addCallbacks(spec, string(c.Mountpoint))}
 	limit, reserve := pressure.Descriptors()
 	d.spec.MaxDescriptor = limit - reserve
 	if len(c.AuthPlugins) > 0 {

@@ -3,7 +3,7 @@
 // JSON or syslog.
 //
 // Each area has its level, which may change at any time. Repeated failures of one client
-// are aggregated into one line per minute, and so are equal failures of many clients.
+// are aggregated into one line per minute, and so are equal failures of many clients. The lines about a tenant have a quota.
 //
 // Locks are leaves. Callers wait only for an output with a slow reader.
 //

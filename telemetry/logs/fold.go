@@ -11,13 +11,14 @@ import (
 	"time"
 )
 
-// foldFor is the time for which repetitions of a failure are only counted. When a database
+// foldInterval is the time for which repetitions of a failure are only counted. When a database
 // is down, all clients fail for the same cause: maxSimilar of them have their own lines, and
-// further ones share one. Beyond maxFolds, all failures share one line.
+// further ones share one. Beyond maxFoldBytes, the failures with the same message and tenant share one line.
 const (
 	foldInterval = time.Minute
 	maxSimilar   = 1000
-	maxFolds     = 10_000
+	maxFoldBytes = 8 << 20 // a mountpoint gets half of what the others leave
+	foldOverhead = 400     // bytes of an entry without its texts
 )
 
 // folder counts repeated failures of a client or operator. The first one is logged, then
@@ -26,6 +27,8 @@ type folder struct {
 	mu      sync.Mutex       // a leaf
 	entries map[string]*fold // nil after close
 	similar map[string]int   // how many entries have each cause
+	bytes   map[string]int   // of the entries, by mountpoint
+	total   int              // their sum
 }
 
 // fold is one failure of one client, or of many.
@@ -34,9 +37,22 @@ type fold struct {
 	last    slog.Record
 	n       int    // times since the last line
 	cause   string // "" = many clients share it
+
+	mountpoint string
 }
 
-func (f *folder) init() { f.entries, f.similar = map[string]*fold{}, map[string]int{} }
+func (f *folder) init() {
+	f.entries, f.similar, f.bytes = map[string]*fold{}, map[string]int{}, map[string]int{}
+}
+
+// charge counts the memory of an entry, with a sign of 1 or -1. Its texts are in the key, the cause and the last event.
+func (f *folder) charge(mountpoint, key string, sign int) {
+	n := sign * (foldOverhead + 3*len(key))
+	f.total += n
+	if f.bytes[mountpoint] += n; f.bytes[mountpoint] == 0 {
+		delete(f.bytes, mountpoint)
+	}
+}
 
 // folds counts an event if it repeats a failure, and reports whether it did.
 func (f *folder) folds(h handler, r slog.Record) bool {
@@ -52,11 +68,14 @@ func (f *folder) folds(h handler, r slog.Record) bool {
 	if f.entries == nil {
 		return false
 	}
-	x := f.entries[key]
-	if full := len(f.entries) >= maxFolds; x == nil && (full || f.similar[cause] >= maxSimilar) {
+	x, mountpoint := f.entries[key], h.mountpointOf(&r)
+	if full := f.total+f.bytes[mountpoint] >= maxFoldBytes; x == nil && (full || f.similar[cause] >= maxSimilar) {
 		key, cause = cause, ""
 		if full {
 			key = r.Message
+			if h.log.quotas.of(mountpoint) != nil {
+				key += "\x00" + mountpoint
+			}
 		}
 		x = f.entries[key]
 	}
@@ -65,7 +84,8 @@ func (f *folder) folds(h handler, r slog.Record) bool {
 		x.handler, x.last = h, r.Clone()
 		return true
 	}
-	f.entries[key] = &fold{cause: cause}
+	f.entries[key] = &fold{cause: cause, mountpoint: mountpoint}
+	f.charge(mountpoint, key, 1)
 	if cause != "" {
 		f.similar[cause]++
 	}
@@ -83,6 +103,9 @@ func (f *folder) flush(key string) {
 			if f.similar[x.cause] == 0 {
 				delete(f.similar, x.cause)
 			}
+		}
+		if x != nil {
+			f.charge(x.mountpoint, key, -1)
 		}
 		delete(f.entries, key)
 		f.mu.Unlock()

@@ -77,11 +77,15 @@ type Log struct {
 	level      atomic.Int64   // of areas without their own
 	areaLevels []atomic.Int64 // of each area; unset = none
 	folds      folder
+	quotas     quotas
 	tail       tail
 }
 
-// Close writes the counts of repeated failures. The caller closes the outputs.
-func (l *Log) Close() { l.folds.close() }
+// Close writes the counts of repeated failures and of omitted events. The caller closes the outputs.
+func (l *Log) Close() {
+	l.folds.close()
+	l.quotas.flush()
+}
 
 // unset is the level of an area without its own.
 const unset = math.MinInt64
@@ -157,6 +161,8 @@ type handler struct {
 	area int
 	to   []slog.Handler // one per output
 	tail lines          // formats the attributes for Log.Tail
+
+	mountpoint string // from WithAttrs
 }
 
 // Enabled implements slog.Handler.
@@ -178,6 +184,9 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 }
 
 func (h handler) write(ctx context.Context, r slog.Record) (err error) {
+	if !h.withinQuota(&r) {
+		return nil
+	}
 	written := false
 	for i, o := range h.log.outputs {
 		if o.Level != nil && r.Level < o.Level.Level() {
@@ -202,6 +211,9 @@ func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 		if i := areaIndex(a.Value.String()); a.Key == areaKey && i >= 0 {
 			h.area = i
 			continue
+		}
+		if a.Key == mountpointKey {
+			h.mountpoint = a.Value.String()
 		}
 		rest = append(rest, a)
 	}

@@ -182,7 +182,7 @@ func TestFolds_Many(t *testing.T) {
 		for id := range 30_000 {
 			refuse(id, strconv.Itoa(id))
 		}
-		if again, _ := to.text(); strings.Count(again, "\n") > 1005+maxFolds+1 {
+		if again, _ := to.text(); strings.Count(again, "\n") > 1005+maxFoldBytes/foldOverhead/2 {
 			t.Errorf("%d lines for failures that all differ", strings.Count(again, "\n")-1005)
 		}
 		log.Close()

@@ -33,10 +33,11 @@ var Facilities = []string{"kern", "user", "mail", "daemon", "auth", "syslog", "l
 // Bounds of sending: how many lines may wait for a server, the longest one in bytes, and
 // how long the sender waits before it tries again.
 const (
-	syslogQueueSize = 10_000
-	syslogMaxLine   = 8 << 10
-	syslogRetry     = 5 * time.Second
-	syslogTimeout   = 10 * time.Second
+	syslogQueueSize  = 10_000
+	syslogQueueBytes = 4 << 20
+	syslogMaxLine    = 8 << 10
+	syslogRetry      = 5 * time.Second
+	syslogTimeout    = 10 * time.Second
 )
 
 // Sender sends events to a syslog server. Lines are dropped when its queue is full, and the
@@ -47,6 +48,7 @@ type Sender struct {
 	tls    *tls.Config
 	host   string
 	out    chan []byte
+	queued atomic.Int64 // bytes of memory in out
 	lost   atomic.Int64
 	stop   chan struct{}   // closed by Close: no further attempts
 	ctx    context.Context // ends a second later
@@ -73,9 +75,15 @@ func NewSender(s Syslog) (*Sender, error) {
 		}
 	}
 	x.Handler = newLines(func(r *slog.Record, rest []byte) {
+		if x.queued.Load() >= syslogQueueBytes {
+			x.lost.Add(1)
+			return
+		}
 		lost := x.lost.Load()
+		line := x.line(r, rest, lost)
 		select {
-		case x.out <- x.line(r, rest, lost):
+		case x.out <- line:
+			x.queued.Add(int64(cap(line)))
 			x.lost.Add(-lost)
 		default:
 			x.lost.Add(1)
@@ -193,6 +201,7 @@ func (s *Sender) run() {
 				return
 			}
 		}
+		s.queued.Add(-int64(cap(p)))
 		for p = s.frame(p); !s.send(&c, p); {
 			select {
 			case <-time.After(syslogRetry):

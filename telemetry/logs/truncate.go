@@ -53,3 +53,11 @@ func truncateAttr(a slog.Attr) (short slog.Attr, long bool) {
 	}
 	return slog.String(a.Key, fmt.Sprintf("%s... (%d bytes)", strings.ToValidUTF8(text[:most], ""), len(text))), true
 }
+
+// Shorten returns a text of up to limit bytes as it is, and otherwise a copy of its beginning followed by "...".
+func Shorten(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit], "") + "..."
+}

@@ -61,6 +61,11 @@ func (o Options) Run(r *http.Request, call *admin.Call) (result admin.Result, er
 }
 
 func (o Options) run(r *http.Request, call *admin.Call) (result admin.Result, err error) {
+	if o.AwaitAudit != nil {
+		if err := o.AwaitAudit(r.Context(), Mountpoint(r)); err != nil {
+			return nil, err
+		}
+	}
 	if mountpoint := Mountpoint(r); mountpoint != "" {
 		err = call.Confine(mountpoint)
 	}

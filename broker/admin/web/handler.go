@@ -50,6 +50,8 @@ type Options struct {
 	Routes func(Options) []Route
 	// Audit, if set, is called for each command. It must not block.
 	Audit func(Action)
+	// AwaitAudit, if set, is called before each command. It waits until the mountpoint of the API key may add to the audit log.
+	AwaitAudit func(ctx context.Context, mountpoint string) error
 	// Limit limits the rate of requests. nil = no limit.
 	Limit *Limiter
 	// Hosts returns the host names under which browsers may access modules that need no key, see

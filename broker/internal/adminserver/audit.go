@@ -3,14 +3,13 @@ package adminserver
 import (
 	"cmp"
 	"context"
-	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // maxActions limits the changes that the command audit show lists, and maxRefusals the requests that an API key did not
@@ -28,7 +27,7 @@ const (
 
 // Audit keeps and logs the actions of operators. Safe for concurrent use.
 type Audit struct {
-	log *slog.Logger
+	log *logs.Log
 
 	mu                sync.Mutex
 	changes, refusals auditList
@@ -62,12 +61,13 @@ func (l *auditList) open(in *ledger.Ledger, name string, limit int64) {
 // Record records an action. Changes and refusals are kept in memory and logged; other actions are logged at
 // level debug.
 func (a *Audit) Record(x web.Action) {
-	x.Command, x.Caller, x.Result = cutOff(x.Command, maxAuditCommand), cutOff(x.Caller, maxAuditText), cutOff(x.Result, maxAuditText)
+	x.Command, x.Caller, x.Result = logs.Shorten(x.Command, maxAuditCommand), logs.Shorten(x.Caller, maxAuditText), logs.Shorten(x.Result, maxAuditText)
 	line := []any{"who", x.Caller, "from", x.From, "command", x.Command, "result", x.Result}
 	if !x.Changes && !(x.Denied && x.Caller != "anonymous") {
 		a.log.Debug("admin command", line...)
 		return
 	}
+	a.log.Charge(x.Principal.Identity().Mountpoint, x.Caller, x.From, x.Command, x.Result)
 	if x.Failed {
 		a.log.Warn("admin action failed", line...)
 	} else {
@@ -83,13 +83,6 @@ func (a *Audit) Record(x web.Action) {
 	} else {
 		a.changes.add(x)
 	}
-}
-
-func cutOff(text string, limit int) string {
-	if len(text) <= limit {
-		return text
-	}
-	return strings.ToValidUTF8(text[:limit], "") + "..."
 }
 
 // add appends an action. A full list loses the oldest one of the caller that has the most, in the mountpoint that has the most.

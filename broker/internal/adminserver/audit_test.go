@@ -10,11 +10,12 @@ import (
 	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // TestAudit_Refused: requests with wrong keys do not replace changes in the audit list.
 func TestAudit_Refused(t *testing.T) {
-	a := Audit{log: slog.New(slog.DiscardHandler)}
+	a := Audit{log: logs.New(slog.LevelInfo)}
 	a.Open(new(ledger.Ledger))
 	now := time.Now()
 	a.Record(web.Action{At: now, Caller: "uid 0", Command: "set max_qos=1", Changes: true})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -16,12 +15,13 @@ import (
 	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/transport/listener"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // Deps has what a Server needs from its broker.
 type Deps struct {
 	Version string
-	Log     *slog.Logger
+	Log     *logs.Log
 	Keys    *admin.Keys
 	// Routes returns the paths that plugins serve on a listener. c is zero for the admin socket.
 	Routes func(c listener.HTTP, o web.Options) []web.Route
@@ -40,7 +40,8 @@ func New(d Deps) *Server { return &Server{deps: d, Audit: Audit{log: d.Log}} }
 
 // options returns what the admin socket and all HTTP listeners share.
 func (s *Server) options(commands *admin.Registry) web.Options {
-	return web.Options{Version: s.deps.Version, Registry: commands, Keys: s.deps.Keys, Now: time.Now, Audit: s.Audit.Record}
+	return web.Options{Version: s.deps.Version, Registry: commands, Keys: s.deps.Keys, Now: time.Now, Audit: s.Audit.Record,
+		AwaitAudit: s.deps.Log.AwaitQuota}
 }
 
 // Open serves commands on the admin socket and on the HTTP listeners of b until ctx ends. It returns the addresses of the
@@ -69,7 +70,7 @@ func (s *Server) Open(ctx context.Context, b *core.Broker, socket net.Listener, 
 func (s *Server) ServeStarting(ctx context.Context, socket net.Listener, commands *admin.Registry, notReady string) error {
 	o := s.options(commands)
 	o.Health.Ready = func() []string { return []string{notReady} }
-	return web.Serve(ctx, socket, web.NewLocal(o), s.deps.Log)
+	return web.Serve(ctx, socket, web.NewLocal(o), s.deps.Log.Logger)
 }
 
 // Wait returns when the context of Open has ended and its requests are complete.
@@ -78,7 +79,7 @@ func (s *Server) Wait() { s.serving.Wait() }
 // serve serves h on ln until ctx ends.
 func (s *Server) serve(ctx context.Context, ln net.Listener, h http.Handler) {
 	s.serving.Go(func() {
-		if err := web.Serve(ctx, ln, h, s.deps.Log); err != nil && ctx.Err() == nil && !errors.Is(err, net.ErrClosed) {
+		if err := web.Serve(ctx, ln, h, s.deps.Log.Logger); err != nil && ctx.Err() == nil && !errors.Is(err, net.ErrClosed) {
 			s.deps.Log.Error("HTTP listener stopped", "address", ln.Addr().String(), "err", err)
 		}
 	})

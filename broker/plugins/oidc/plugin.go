@@ -155,6 +155,10 @@ func (p *plugin) finish(w http.ResponseWriter, r *http.Request, at *provider) {
 func (p *plugin) grant(w http.ResponseWriter, r *http.Request, c *Config, who *person) {
 	name := c.nameOf(who)
 	roleName, policy := c.roleOf(who)
+	if err := p.host.AwaitAudit(r.Context(), c.Roles[roleName].Mountpoint); err != nil {
+		p.fail(w, r, http.StatusServiceUnavailable, "The login could not be stored.", err)
+		return
+	}
 	role, now := c.Roles[roleName], time.Now()
 	action := web.Action{At: now, Caller: admin.LoginPrefix + name, From: r.RemoteAddr, Command: fmt.Sprintf("log in sub=%q", who.subject),
 		Changes: true, Principal: principal(role.Mountpoint, who.subject)}
