@@ -187,6 +187,9 @@ func (n *Node) RememberView() (rewind func()) {
 // lasts 10 s longer.
 func (n *Node) Blind(is bool) { n.nodes.book.Cut(n.Name, is) }
 
+// EmptyEtcd is memory.Book.LoseRegisters.
+func (x *Nodes) EmptyEtcd() { x.book.LoseRegisters() }
+
 // Heal undoes Cut and Slow.
 func (x *Nodes) Heal() {
 	x.mu.Lock()

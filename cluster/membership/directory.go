@@ -24,6 +24,8 @@ type Member struct {
 	// Machine is where the links of its machine listen, HOST:PORT. Its node may run elsewhere. Empty = the node's store
 	// is not replicated.
 	Machine string
+	// Restored is set if the directory has lost data since the member joined, perhaps including what it wrote to a Register.
+	Restored bool
 }
 
 // View is this node's knowledge of the cluster at one moment. Immutable.

@@ -32,7 +32,8 @@ func (r *Recovery) promote(view *membership.View) error {
 			return err
 		}
 		for _, n := range absent { // majorities intersect across one change of the members
-			if released, hasRun := t.Released[n]; hasRun && released < view.Revision-1 {
+			m, _ := view.Member(n)
+			if released, hasRun := t.Released[n]; (hasRun || m.Restored) && released < view.Revision-1 {
 				return r.missedSessions(n)
 			}
 		}

@@ -81,6 +81,18 @@ func TestCreate_HalfBecomesMajority(t *testing.T) {
 	})
 }
 
+// TestCreate_EtcdHasLostTheTiebreaker: a new member does not take its holder for a node that has never run.
+func TestCreate_EtcdHasLostTheTiebreaker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := withSpare(t, 3)
+		scenario.Isolate(x, 1)
+		scenario.ExpectNewSession(t, x.Node(1))
+		x.EmptyEtcd()
+		x.Node(3).Start()
+		expectOneSession(t, x, 2, 3)
+	})
+}
+
 // TestCreate_WitnessIsReplaced: a new member does not know what the one that it replaces knew.
 func TestCreate_WitnessIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -67,6 +67,8 @@ type Directory struct {
 	closing sync.Once
 	// adopting is held from the comparison of another book with this node's copy until it has replaced that. It precedes mu.
 	adopting sync.Mutex
+	// tiebreaker is the revision of etcd that last wrote that register, as far as this node has read. Guarded by adopting.
+	tiebreaker int64
 
 	mu    sync.Mutex
 	self  membership.Member
@@ -125,7 +127,8 @@ func Open(o Options) (*Directory, error) {
 func (d *Directory) OpenFailover(id membership.Node, name string, incarnation uint32) (membership.Directory, error) {
 	o := d.options
 	o.Name, o.Host, o.Dir, o.Alarms = name, "", filepath.Join(d.options.Dir, "guests", id.String()), nil
-	s := &state{ID: id, Incarnation: incarnation, Joined: true, Book: d.disk.load().Book}
+	host := d.disk.load()
+	s := &state{ID: id, Incarnation: incarnation, Joined: true, Book: host.Book, Tiebreaker: host.Tiebreaker}
 	if err := errors.Join(os.MkdirAll(o.Dir, 0o700), s.write(o.Dir)); err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
@@ -148,6 +151,7 @@ func newDirectory(o Options, s *state, known substitutes, endpoints []string, t 
 		reread:      make(chan struct{}, 1),
 		self:        membership.Member{ID: s.ID, Incarnation: s.Incarnation},
 		book:        s.Book,
+		tiebreaker:  s.Tiebreaker,
 		substitutes: known,
 		contact:     contact{last: time.Now(), down: true},
 		own:         announcement{renew: make(chan struct{}, 1)},
@@ -217,7 +221,7 @@ func (d *Directory) Merge(exported []byte) error {
 	case !other.knows(moment{mine.ID, mine.Revision}):
 		other = d.combine(mine, other)
 	}
-	d.disk.saveBook(other, d.options.Log)
+	d.disk.saveBook(other, d.tiebreaker, d.options.Log)
 	d.mu.Lock()
 	d.book = other
 	d.mu.Unlock()
@@ -237,7 +241,8 @@ func (d *Directory) combine(present, old *book) *book {
 
 // apply makes a snapshot this node's view, and checks the node's announcement against it.
 func (d *Directory) apply(s *snapshot) {
-	d.disk.saveBook(s.book, d.options.Log)
+	d.tiebreaker = s.mod[d.keys.register(membership.Tiebreaker)]
+	d.disk.saveBook(s.book, d.tiebreaker, d.options.Log)
 	d.applySubstitutes(s.substitutes)
 	d.mu.Lock()
 	if d.contact.down {
@@ -287,7 +292,7 @@ func (d *Directory) publish() {
 		r := d.book.Members[id]
 		_, alive := d.alive[id]
 		v.Members = append(v.Members, membership.Member{
-			ID: id, Name: r.Name, Version: r.Version,
+			ID: id, Name: r.Name, Version: r.Version, Restored: r.Joined.Book != d.book.ID,
 			Alive: alive, Incarnation: r.Highest, Address: r.Address, TLS: r.TLS, Machine: r.Machine,
 		})
 	}

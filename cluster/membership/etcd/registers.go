@@ -37,7 +37,10 @@ func (d *Directory) Swap(ctx context.Context, register membership.Register, old,
 		} else if found := r.Responses[0].GetResponseRange().Kvs; len(found) > 0 {
 			text = string(found[0].Value)
 		}
-		return nil
+		if text == next && register == membership.Tiebreaker {
+			_, err = d.read(ctx, c) // records the write, see Directory.tiebreaker
+		}
+		return err
 	})
 	return text, err
 }

@@ -95,7 +95,7 @@ func parseNode(s string) (n membership.Node, err error) {
 }
 
 // read returns a snapshot and makes it this node's view. It first writes back members that etcd has
-// lost. Reads are serialized, so that an older response never follows a newer one.
+// lost. A lost write of the tiebreaker begins a new revision too, of which all members are holders. Reads are serialized, so that an older response never follows a newer one.
 func (d *Directory) read(ctx context.Context, c *clientv3.Client) (*snapshot, error) {
 	select {
 	case d.reading <- struct{}{}:
@@ -113,17 +113,23 @@ func (d *Directory) read(ctx context.Context, c *clientv3.Client) (*snapshot, er
 			return nil, err
 		}
 		d.adopting.Lock()
-		mine := d.knownBook()
-		if !d.disk.load().Joined || mine.ID == "" || s.book.knows(moment{mine.ID, mine.Revision}) {
+		mine, rewound := d.knownBook(), s.mod[d.keys.register(membership.Tiebreaker)] < d.tiebreaker
+		if !d.disk.load().Joined || mine.ID == "" || s.book.knows(moment{mine.ID, mine.Revision}) && !rewound {
 			d.apply(s)
 			d.adopting.Unlock()
 			return s, nil
 		}
 		d.adopting.Unlock()
 		merged := d.combine(s.book, mine)
-		d.options.Log.Warn("etcd has lost cluster members; restoring them", "known", len(mine.Members), "found", len(s.book.Members), "now", len(merged.Members))
-		if _, err := d.write(ctx, c, s, merged); err != nil {
+		d.options.Log.Warn("etcd has lost data; restoring the members", "known", len(mine.Members), "found", len(s.book.Members), "now", len(merged.Members))
+		done, err := d.write(ctx, c, s, merged)
+		if err != nil {
 			return nil, err
+		}
+		if done {
+			d.adopting.Lock()
+			d.tiebreaker = 0
+			d.adopting.Unlock()
 		}
 	}
 }

@@ -26,6 +26,8 @@ type state struct {
 	// Joined is set if the number is or was in the book.
 	Joined bool  `json:"joined"`
 	Book   *book `json:"book"`
+	// Tiebreaker is Directory.tiebreaker.
+	Tiebreaker int64 `json:"tiebreaker,omitempty"`
 }
 
 // openState reads the file and counts the start that begins.
@@ -83,8 +85,8 @@ func (st *stateStore) update(change func(s *state)) error {
 
 // saveBook stores a book and logs the first of consecutive failures. The caller holds
 // Directory.adopting, which guards unsaved.
-func (st *stateStore) saveBook(b *book, log *slog.Logger) {
-	err := st.update(func(s *state) { s.Book = b })
+func (st *stateStore) saveBook(b *book, tiebreaker int64, log *slog.Logger) {
+	err := st.update(func(s *state) { s.Book, s.Tiebreaker = b, tiebreaker })
 	if err != nil && !st.unsaved {
 		log.Error("cannot save the member list: a restart without etcd would use an older one", "err", err)
 	}

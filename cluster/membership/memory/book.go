@@ -98,6 +98,18 @@ func (b *Book) Rewind(name string, v *membership.View) {
 	b.disks[name].view = v
 }
 
+// LoseRegisters has the effect of an etcd that has lost its data, and whose members the nodes have restored.
+func (b *Book) LoseRegisters() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	clear(b.registers)
+	for _, e := range b.members {
+		e.Restored = true
+	}
+	b.revision++
+	b.publish()
+}
+
 // Cut makes the book unreachable for a node, or reachable again.
 func (b *Book) Cut(name string, cut bool) {
 	b.mu.Lock()

@@ -112,12 +112,13 @@ func TestAcceptance_ClusterEtcd(t *testing.T) {
 }
 
 // TestAcceptance_Tiebreaker: two nodes with an external etcd run in turn. The one that has missed a new session does not create
-// it again, and can continue alone once the two have met.
+// it again, and can continue alone once the two have met. A backup of etcd from before a session does not change that.
 func TestAcceptance_Tiebreaker(t *testing.T) {
 	t.Parallel() // it mostly waits
 	x := e2etest.NewCluster(t)
 	host := strings.TrimSuffix(x.Hosts[1], ".1") + ".9"
-	startEtcd(t, filepath.Join(x.Dir, "etcd"), host)
+	dir, backup := filepath.Join(x.Dir, "etcd"), filepath.Join(x.Dir, "backup")
+	end := startEtcd(t, dir, host)
 	x.Set = []string{"cluster.etcd.mode=external", "cluster.etcd.peers=", "cluster.etcd.endpoints=http://" + host + ":2379"}
 	expect := func(node int, id string, code mqtt.ReasonCode, present bool) {
 		t.Helper()
@@ -153,7 +154,21 @@ func TestAcceptance_Tiebreaker(t *testing.T) {
 	x.Until("node 2 has released the tiebreaker", released)
 	expect(1, "c", mqtt.Success, true)
 	x.Kill(2)
+	if err := os.CopyFS(backup, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
 	expect(1, "other", mqtt.Success, false)
+
+	x.Kill(1)
+	end()
+	startEtcd(t, backup, host)
+	x.Start(1)
+	x.Kill(1)
+	x.Start(2)
+	expect(2, "other", mqtt.ServerUnavailable, false)
+	x.Start(1)
+	x.AwaitConverged()
+	expect(2, "other", mqtt.Success, true)
 }
 
 // TestAcceptance_ClusterCertificates: nodes authenticate each other by certificates, and read new
