@@ -59,8 +59,8 @@ func (s *Server) reportAttach(now time.Time, a *attachment, err error) {
 
 // coordinate migrates the client's session from other nodes, unless it belongs to another user.
 func (a *attachment) coordinate(now time.Time) {
-	if key := a.reg.Info.Key; len(key.ClientID) > registry.MaxTenantKey && a.conn.srv.Tenants.Of(key.Mountpoint) != nil {
-		a.conn.refuse(now, longClientID)
+	if v := a.conn.srv.refuseNames(a.reg.Info); v != nil {
+		a.conn.refuse(now, *v)
 		return
 	}
 	k := a.conn.srv.Registry.Coordinator

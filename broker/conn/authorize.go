@@ -376,6 +376,9 @@ func (s *Server) askPublish(ctx context.Context, chain *hook.Chain,
 		s.Metrics.HookErrors.Inc(1)
 		return hook.Verdict{Decision: hook.Deny, Reason: fmt.Sprintf("a plugin returned QoS %d", *mod.QoS), File: v.File, Line: v.Line}, nil
 	}
+	if (mod.Topic != nil || mod.Retain != nil || mod.Mountpoint != nil) && len(s.Tenants.All()) > 0 && s.exceedsRetainedTopic(q.With(mod).Message) {
+		return longRetainedTopic, nil
+	}
 	if mod.Topic != nil && s.hookTopic(*mod.Topic) != *mod.Topic { // the plugin delays it
 		q.Message.Permit = permitOf(q.Client, q.Message, q.Message.Topic, &v)
 	}

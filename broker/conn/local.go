@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"log/slog"
 	"math"
 	"strings"
@@ -201,6 +202,9 @@ func (c *Local) Login(ctx context.Context, as Credentials) error {
 		applyRegister(mod, &reg, &c.params, p)
 	}
 	info.Authenticated(q.Login())
+	if v := c.srv.refuseNames(info); v != nil {
+		return c.refuseLogin(*v)
+	}
 	c.rate, c.policy = inputLimits(c.cfg, mod)
 	if v := c.srv.MayUseSession(&reg); v.Decision != hook.OK {
 		c.srv.Metrics.ClientNotOwner.Inc(1)
@@ -459,10 +463,13 @@ type paces struct {
 	swept time.Time
 }
 
-// paceKey includes the user, so that no user uses up the rate of another user's client identifier.
-type paceKey struct {
-	client mqtt.SessionKey
-	user   string
+// paceKey is a digest, because names may be long. It includes the user, so that no user uses up the rate of another user's client identifier.
+type paceKey uint64
+
+var paceSeed = maphash.MakeSeed()
+
+func paceKeyOf(c *hook.Client) paceKey {
+	return paceKey(maphash.Comparable(paceSeed, [...]string{c.Key.Mountpoint, c.Key.ClientID, c.Username}))
 }
 
 type pace struct {
@@ -475,7 +482,7 @@ type pace struct {
 func (p *paces) take(now time.Time, c *hook.Client, limit int) (wait time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if x := p.of[paceKey{c.Key, c.Username}]; x != nil && now.Before(x.until) {
+	if x := p.of[paceKeyOf(c)]; x != nil && now.Before(x.until) {
 		return x.until.Sub(now)
 	}
 	if limit > 0 {
@@ -510,7 +517,7 @@ func (p *paces) entry(now time.Time, c *hook.Client) *pace {
 		}
 		p.of, p.swept = live, now
 	}
-	key := paceKey{c.Key, c.Username}
+	key := paceKeyOf(c)
 	if p.of[key] == nil {
 		p.of[key] = &pace{window: rateWindow{start: now}}
 	}

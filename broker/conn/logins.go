@@ -16,6 +16,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // loginState is the state of a connection for the limits on connections.
@@ -431,10 +432,16 @@ func (a LoginAttempt) register(ctx context.Context, e *endpoint, chain *hook.Cha
 	case v.Decision == hook.OK:
 		check.Accepted()
 	case v.Outage == 0 && !v.Undecided:
-		check.Refused(time.Now(), memory, v)
+		kept := v
+		kept.Reason, kept.File = logs.Shorten(v.Reason, maxRefusalText), logs.Shorten(v.File, maxRefusalText)
+		kept.ReasonString = logs.Shorten(v.ReasonString, maxRefusalText)
+		check.Refused(time.Now(), memory, kept)
 	}
 	return v, mod
 }
+
+// maxRefusalText limits each text of a remembered refusal, in bytes. It may quote a user name of any length.
+const maxRefusalText = 200
 
 // ForgetRefusals empties the memory of refused logins, so that the plugins are asked about each one again. With mountpoints, it affects only
 // the listeners of those.

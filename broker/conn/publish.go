@@ -180,6 +180,9 @@ func (in *reader) extend(pub *publication, input []byte) {
 	}
 	limit := 1 + maxDeliveries/max(1, c.srv.Router.Fanout(burst.Template, &in.batch))
 	if c.account() != nil {
+		if c.srv.Router.Derives(burst.Template.Topic) { // the receivers of those messages are not known yet
+			return
+		}
 		limit = 1 + tenantDeliveries/max(1, c.srv.Router.Candidates(burst.Template, &in.batch))
 	}
 	if burst.QoS > mqtt.AtMostOnce {

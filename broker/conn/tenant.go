@@ -280,6 +280,18 @@ func (s *Server) LimitFanout(m *mqtt.Message, b *router.Batch) {
 	}
 }
 
+// AdmitDerived is router.Router.AdmitDerived. It applies the limits of a tenant.
+func (s *Server) AdmitDerived(m *mqtt.Message, b *router.Batch) bool {
+	if s.exceedsRetainedTopic(m) {
+		s.Metrics.RetainRefused.Inc(1)
+		s.Log.Warn("a message that a plugin has derived is not published", "mountpoint", m.Mountpoint, "client_id", m.Publisher.ClientID,
+			"reason", longRetainedTopic.Reason)
+		return false
+	}
+	s.LimitFanout(m, b)
+	return true
+}
+
 func (s *Server) lowerQoS(m *mqtt.Message, why error) {
 	m.QoS = mqtt.AtMostOnce
 	s.Log.Warn("a will, delayed message or message of a plugin is published with QoS 0", "mountpoint", m.Mountpoint,
@@ -314,6 +326,25 @@ func (s *Server) exceedsProperties(m *mqtt.Message) bool {
 
 var longClientID = hook.Verdict{Decision: hook.Deny, Code: mqtt.ClientIdentifierNotValid,
 	Reason: fmt.Sprintf("a client identifier of a tenant may have %d bytes", registry.MaxTenantKey)}
+
+// maxTenantUser limits a user name, in bytes. Each queued message and each row of the ledger keeps the name of its principal in memory,
+// also after the user is deleted.
+const maxTenantUser = 512
+
+var longUsername = hook.Verdict{Decision: hook.Deny, Code: mqtt.BadUserNameOrPassword,
+	Reason: fmt.Sprintf("a user name of a tenant may have %d bytes; shorten it, or replace it in auth_on_register", maxTenantUser)}
+
+// refuseNames returns the refusal of a tenant's client whose final names are too long, or nil.
+func (s *Server) refuseNames(c *hook.Client) *hook.Verdict {
+	switch {
+	case s.Tenants.Of(c.Key.Mountpoint) == nil:
+	case len(c.Key.ClientID) > registry.MaxTenantKey:
+		return &longClientID
+	case len(c.Username) > maxTenantUser:
+		return &longUsername
+	}
+	return nil
+}
 
 var longRetainedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
 	Reason: fmt.Sprintf("the topic of a tenant's retained message may have %d bytes", registry.MaxTenantKey)}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -130,7 +131,7 @@ func (c *Consumer) Ack(entries ...Entry) {
 
 // Reject is Ack for an entry that becomes a dead letter. Operators see the first 1024 bytes of the reason.
 func (c *Consumer) Reject(e Entry, reason string) {
-	e.Reason = reason[:min(len(reason), maxReason)]
+	e.Reason = strings.Clone(reason[:min(len(reason), maxReason)])
 	c.Spool().traceDrop(e.Message, "dead_letter")
 	c.settle(settlement{mark: e.mark(), letter: &e})
 }

@@ -7,7 +7,7 @@ func NotificationBytes(fill func(*Values)) int64 {
 	fill(&v)
 	n := perNotification + len(v.Key.ClientID)
 	if v.Client != nil {
-		n += len(v.Client.Username)
+		n += len(v.Client.Username) + v.Client.Grants().Bytes() // the session may end first
 	}
 	if v.Message != nil {
 		n += v.Message.Size()

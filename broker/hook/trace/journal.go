@@ -90,6 +90,7 @@ func truncate(s string) string {
 func (j *Journal) Add(r Refusal) {
 	r.Topic, r.Reason, r.Key.ClientID, r.User = truncate(r.Topic), truncate(r.Reason), truncate(r.Key.ClientID),
 		truncate(r.User)
+	r.File = truncate(r.File) // it may name a user
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	to := &j.refused
@@ -134,7 +135,7 @@ func (gs *groups) find(r *Refusal) *group {
 }
 
 func (g *group) textBytes() int {
-	n := len(g.Key.ClientID) + len(g.User) + len(g.Reason)
+	n := len(g.Key.ClientID) + len(g.User) + len(g.Reason) + len(g.File)
 	for _, topic := range g.topics {
 		n += len(topic)
 	}

@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/conf/value"
 )
 
@@ -51,6 +52,8 @@ type ban struct {
 	until int64 // Unix time; 0 = never
 	// user narrows an automatic ban to the user who has flapped, so that no user can get another user's client banned.
 	user string
+	// memory is the charge of an automatic ban in a tenant, or nil. The index releases it.
+	memory *ledger.Hold
 }
 
 // details are the value of a record.

@@ -12,8 +12,9 @@ import (
 
 // Bounds on the memory for flapping clients. Beyond them, further clients are not counted or not banned.
 const (
-	maxCounted   = 1_000_000
-	maxAutomatic = 100_000
+	maxCounted     = 1_000_000
+	maxAutomatic   = 100_000
+	automaticBytes = 400 // of a ban without its names
 )
 
 // connects counts the logins of each client in a window that begins with its first one. Safe for concurrent use; its
@@ -68,7 +69,12 @@ func (r *running) OnRegister(c *hook.Client, _ *hook.Properties) {
 	if _, automatic := r.bans.size(); automatic >= maxAutomatic {
 		return
 	}
-	b := &ban{target: target{kind: byClientID, value: c.Key.ClientID, scoped: true, mountpoint: c.Key.Mountpoint}, user: c.Username,
+	memory := r.host.TenantsOf(r.automatic)(c.Key.Mountpoint)
+	least := r.automatic.Capacity() / maxAutomatic // so a tenant gets only its share of their number, too
+	if memory.Reserve(max(least, int64(automaticBytes+len(c.Key.ClientID)+len(c.Username)))) != nil {
+		return
+	}
+	b := &ban{memory: memory, target: target{kind: byClientID, value: c.Key.ClientID, scoped: true, mountpoint: c.Key.Mountpoint}, user: c.Username,
 		until: endAfter(now, cfg.Duration), details: details{Since: now.Unix(), Source: fromFlapping,
 			Reason: fmt.Sprintf("connected more than %d times within %s", cfg.MaxConnects, cfg.Window)}}
 	r.bans.add(b)

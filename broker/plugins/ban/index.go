@@ -52,6 +52,7 @@ func (x *index) editLocked(t target, drop func(*ban) bool, add *ban) (removed in
 			gone := drop(b)
 			if gone {
 				removed++
+				b.memory.Close()
 				tally(b, -1)
 			}
 			return gone

@@ -39,12 +39,13 @@ type plugin struct {
 
 // running is the state of the plugin from one Start to its Stop. It has the hooks.
 type running struct {
-	host    *broker.Host
-	metrics *metrics
-	records *shared.Collection
-	meter   *broker.RecordMeter
-	queued  fair.Pool // the places in scripted
-	config  atomic.Pointer[Config]
+	host      *broker.Host
+	metrics   *metrics
+	records   *shared.Collection
+	meter     *broker.RecordMeter
+	queued    fair.Pool    // the places in scripted
+	automatic *ledger.Pool // the memory of automatic bans in tenants
+	config    atomic.Pointer[Config]
 
 	bans     index
 	connects connects
@@ -77,6 +78,7 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	places := host.Ledger().Pool(ledger.Budget{Name: "bans_queued", Resource: ledger.Slots, Limit: func() int64 { return maxQueued }})
 	places.ReleaseAll() // of changes that the last run has not stored
 	r.queued = host.TenantsOf(places)
+	r.automatic = host.MemoryPool("bans_automatic", 32)
 	r.records.Watch(ctx, r.apply)
 	r.tasks.Go(func() { r.disconnectBanned(ctx) })
 	r.tasks.Go(func() { r.report(ctx) })
@@ -94,6 +96,7 @@ func (p *plugin) Reload(context.Context) error {
 func (p *plugin) Stop(context.Context) error {
 	r := p.run.Swap(nil)
 	r.tasks.Wait()
+	r.automatic.ReleaseAll()
 	r.host.Alarms.Clear(AlarmFlapping, "")
 	p.metrics.active.Update(0)
 	return nil

@@ -1,6 +1,7 @@
 package ban
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -9,9 +10,11 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
@@ -126,6 +129,34 @@ func TestScripts_TenantHasAShare(t *testing.T) {
 		scenario.Sleep(5 * time.Second)
 		if n := queued.Used(); n != 0 {
 			t.Errorf("%d places stay charged", n)
+		}
+	})
+}
+
+func TestFlapping_TenantHasAShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := new(plugin)
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{p}, Pressure: pressure.NewFixed(0, 256<<20)})
+		b.Set("ban.flapping.max_connects=1")
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
+		r, name := p.run.Load(), strings.Repeat("u", 60_000)
+		flap := func(mountpoint string, id int) (banned bool) {
+			c := &hook.Client{Key: mqtt.SessionKey{Mountpoint: mountpoint, ClientID: fmt.Sprint(id)}, Username: name}
+			r.OnRegister(c, nil)
+			r.OnRegister(c, nil)
+			return r.bans.match(c) != nil
+		}
+		for id := 0; flap("acme", id); id++ {
+			if id*len(name) > 8<<20 {
+				t.Fatal("the bans of a tenant exceed their pool")
+			}
+		}
+		if !flap("beta", 0) || !flap("", 0) {
+			t.Error("the clients of others are not banned")
+		}
+		scenario.Sleep(6 * time.Minute)
+		if n := r.automatic.Used(); n != 0 {
+			t.Errorf("%d bytes stay charged", n)
 		}
 	})
 }

@@ -124,7 +124,7 @@ func (s *Bridges) OnUnsubscribe(_ context.Context, u *hook.Unsubscribe) (hook.Ve
 		return hook.Verdict{}, nil
 	}
 	if proof, ok := strings.CutPrefix(u.Filters[1], idProofPrefix); ok && proof != s.proof {
-		s.peerClients.add(brokerIDOf(proof), peerClient{key: u.Client.Key, proven: true})
+		s.addPeer(brokerIDOf(proof), peerClient{key: u.Client.Key, proven: true})
 	}
 	return hook.Verdict{}, nil
 }
@@ -214,7 +214,7 @@ func (s *Bridges) OnSubscribe(q *hook.Subscribe) {
 	for _, t := range q.Topics {
 		if brokerID, ok := queriedBrokerID(t.Filter); ok {
 			if brokerID != s.brokerID {
-				s.peerClients.add(strings.Clone(brokerID), peerClient{key: q.Client.Key})
+				s.addPeer(strings.Clone(brokerID), peerClient{key: q.Client.Key})
 			}
 			// The broker logs and counts a refusal.
 			_ = s.host.Publish(time.Now(), &mqtt.Message{Mountpoint: q.Client.Key.Mountpoint,

@@ -3,6 +3,9 @@ package bridge
 import (
 	"crypto/sha256"
 	"encoding/base64"
+	"maps"
+	"math"
+	"slices"
 	"strings"
 	"sync"
 
@@ -19,6 +22,7 @@ type peerClients struct {
 	mu         sync.RWMutex // no other lock is taken under it
 	byBrokerID map[string]peerClient
 	brokerIDs  map[mqtt.SessionKey]string
+	sweepAt    int // the size of the next sweep, if above firstSweep
 }
 
 // peerClient is a client that says it is the bridge of another broker.
@@ -75,6 +79,44 @@ func (t *peerClients) removeLocked(key mqtt.SessionKey) {
 		delete(t.byBrokerID, brokerID)
 		delete(t.brokerIDs, key)
 	}
+}
+
+// firstSweep is the number of clients from which those without a session are removed.
+const firstSweep = 1000
+
+// addPeer is peerClients.add. No hook reports a session that migrates to another node, so it also sweeps whenever the table has doubled.
+func (s *Bridges) addPeer(brokerID string, c peerClient) {
+	s.peerClients.add(brokerID, c)
+	if keys := s.peerClients.beginSweep(); keys != nil {
+		s.host.Go(func() {
+			s.peerClients.sweep(keys, func(key mqtt.SessionKey) bool {
+				_, found := s.host.Subscriptions(key)
+				return found
+			})
+		})
+	}
+}
+
+// beginSweep returns all clients if a sweep is due, and otherwise nil.
+func (t *peerClients) beginSweep() []mqtt.SessionKey {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.brokerIDs) < max(t.sweepAt, firstSweep) {
+		return nil
+	}
+	t.sweepAt = math.MaxInt
+	return slices.Collect(maps.Keys(t.brokerIDs))
+}
+
+// sweep removes those of some clients that have no session on this node.
+func (t *peerClients) sweep(keys []mqtt.SessionKey, hasSession func(mqtt.SessionKey) bool) {
+	gone := slices.DeleteFunc(keys, hasSession)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, key := range gone {
+		t.removeLocked(key)
+	}
+	t.sweepAt = 2 * len(t.brokerIDs)
 }
 
 // OnClientGone implements hook.OnClientGone.

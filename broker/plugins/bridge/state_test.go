@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -101,5 +102,19 @@ func TestPeerClients_OtherMountpoint(t *testing.T) {
 		if _, known := peers.of("remote", mountpoint); known != want {
 			t.Errorf("mountpoint %q: known is %t", mountpoint, known)
 		}
+	}
+}
+
+func TestPeerClients_ForgetsMigratedSessions(t *testing.T) {
+	var peers peerClients
+	for i := range 5 * firstSweep {
+		id := strconv.Itoa(i)
+		peers.add(id, peerClient{key: mqtt.SessionKey{ClientID: id}})
+		if keys := peers.beginSweep(); keys != nil {
+			peers.sweep(keys, func(key mqtt.SessionKey) bool { return key.ClientID == "0" })
+		}
+	}
+	if _, kept := peers.of("0", ""); !kept || len(peers.byBrokerID) > firstSweep {
+		t.Errorf("%d clients remain; the one with a session: %t", len(peers.byBrokerID), kept)
 	}
 }

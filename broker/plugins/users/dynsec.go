@@ -34,7 +34,7 @@ type service struct{ *plugin }
 // only if its owner was authenticated for it.
 func (s service) Authorize(c *hook.Client) hook.Verdict {
 	policy := s.current.Load().policyOf(c)
-	if policy.record != "" && !authenticatedHere(c) && !c.Proven {
+	if policy.stored && !authenticatedHere(c) && !c.Proven {
 		return hook.Verdict{Decision: hook.Deny, File: "user " + c.Username,
 			Reason: "dynamic security requires the password of the stored user, or a client certificate"}
 	}
@@ -158,6 +158,9 @@ func (s service) run(ctx context.Context, c *hook.Client, name string, o object)
 			return response{Command: x.name, Error: errorText(err)}
 		}
 		return response{Command: x.name, Data: data}
+	}
+	if err := s.host.Load().AwaitAudit(ctx, c.Key.Mountpoint); err != nil {
+		return response{Command: x.name, Error: errorText(err)}
 	}
 	edit := x.prepare(s.plugin, o)
 	result, err := "Done", *o.err

@@ -3,6 +3,7 @@ package users
 import (
 	"context"
 	"fmt"
+	"hash/maphash"
 	"strings"
 	"sync/atomic"
 
@@ -137,16 +138,19 @@ type keptPolicy struct {
 	version      atomic.Uint64 // of the last snapshot for which it is valid
 	id           acl.Identity
 	grants       *acl.Grants
-	record       string // of the user; "" if there is none, or if the client has grants
+	record       uint64 // digest of recordOf; the text may be superseded, and is then no longer charged
 	realmVersion uint64
 
 	own       *acl.CompiledRules // of grants; nil = none
 	roles     []int32            // in realm.list, in the order in which they are tried
 	overrides bool               // one of them has overriding rules
 	excessive bool               // there are more than maxClientRoles
+	stored    bool               // recordOf is not empty
 	disabled  bool
 	managed   bool // the defaults apply: the client is a stored user, is anonymous, or has grants
 }
+
+var recordSeed = maphash.MakeSeed()
 
 // policyOf returns the permissions of a client, and keeps them with it.
 func (s *snapshot) policyOf(c *hook.Client) policy {
@@ -157,7 +161,7 @@ func (s *snapshot) policyOf(c *hook.Client) policy {
 	} else if p.version.Load() == s.version {
 		return policy{p, r}
 	}
-	if record := s.recordOf(c); p == nil || p.record != record || p.realmVersion != r.version {
+	if record := s.recordOf(c); p == nil || p.record != maphash.String(recordSeed, record) || p.realmVersion != r.version {
 		p = s.newPolicy(c, record).keptPolicy
 		c.KeepPolicy(p)
 	}
@@ -185,7 +189,7 @@ func (s *snapshot) recordOf(c *hook.Client) string {
 
 func (s *snapshot) newPolicy(c *hook.Client, record string) policy {
 	r := s.realm(c.Key.Mountpoint)
-	p := policy{&keptPolicy{id: identityOf(c), grants: c.Grants(), record: record, realmVersion: r.version, managed: true}, r}
+	p := policy{&keptPolicy{id: identityOf(c), grants: c.Grants(), record: maphash.String(recordSeed, record), realmVersion: r.version, managed: true}, r}
 	added := map[*compiledRole]bool{}
 	switch {
 	case p.grants != nil:
@@ -193,7 +197,7 @@ func (s *snapshot) newPolicy(c *hook.Client, record string) policy {
 		p.addRoles(added, p.grants.Roles)
 	case record != "":
 		u := decodeUser(record)
-		p.disabled = u.Disabled
+		p.stored, p.disabled = true, u.Disabled
 		p.addRoles(added, u.Roles.names())
 		for _, g := range u.Groups {
 			p.addRoles(added, p.realm.groups[g.Name].names())

@@ -21,8 +21,8 @@ type Interceptor struct {
 	Will func(now time.Time, m *mqtt.Message) []byte
 }
 
-// derives reports whether an interceptor may derive a message from one with a topic name.
-func (r *Router) derives(topic string) bool {
+// Derives reports whether an interceptor may derive a message from one with a topic name.
+func (r *Router) Derives(topic string) bool {
 	t := r.taps.Load()
 	return t != nil && slices.ContainsFunc(t.interceptors, func(x Interceptor) bool { return x.Derive != nil && strings.HasPrefix(topic, x.Prefix) })
 }
@@ -35,7 +35,7 @@ func (r *Router) derive(list []Interceptor, now time.Time, burst *packet.Burst, 
 		}
 		i := 0
 		for message := func() *mqtt.Message { return burst.Message(i) }; i < burst.Count; i++ {
-			if m := x.Derive(burst.Template.Topic, message); m != nil {
+			if m := x.Derive(burst.Template.Topic, message); m != nil && (r.AdmitDerived == nil || r.AdmitDerived(m, b)) {
 				noAck, onDelivery := b.NoAck, b.onDelivery // which is about the original
 				m.ID, b.NoAck, b.onDelivery = 0, true, nil
 				r.Publish(now, m, b)

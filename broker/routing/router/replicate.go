@@ -38,7 +38,7 @@ type Stamp struct {
 
 // Replicates reports whether routing m may make the Replicator write: m is retained, or an Interceptor may derive such a message.
 func (r *Router) Replicates(m *mqtt.Message) bool {
-	return r.cluster != nil && (m.Retain && !NodeLocal(m.Topic) || r.derives(m.Topic))
+	return r.cluster != nil && (m.Retain && !NodeLocal(m.Topic) || r.Derives(m.Topic))
 }
 
 // Replicator returns the argument of Join. It must not be called without a cluster.

@@ -34,6 +34,9 @@ type Subscriber interface {
 
 // Router has the routing table and the retained messages. Safe for concurrent use.
 type Router struct {
+	// AdmitDerived, if set before the first message, reports whether the result of an Interceptor's Derive is published. It may change it.
+	AdmitDerived func(m *mqtt.Message, b *Batch) bool
+
 	subs       *subtrie.Trie[Subscriber]
 	retained   *retain.Store
 	metrics    *metric.Broker

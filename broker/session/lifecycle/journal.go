@@ -67,14 +67,15 @@ type Journal struct {
 	late      sync.Mutex // held during a lostCall
 	storing   sync.Mutex // keeps the writes of numberRecord in order; before mu
 
-	mu      sync.Mutex
-	number  uint64 // the greatest so far
-	started bool
-	lost    []*Connection // until Start
-	unsure  []ended       // see postpone; a worker runs unless it is nil
-	clients clients
-	queues  map[string][]*Event // by mountpoint; once started, each has a worker
-	backlog int                 // events that are not committed
+	mu          sync.Mutex
+	number      uint64 // the greatest so far
+	started     bool
+	lost        []*Connection // until Start
+	unsure      []ended       // see postpone; a worker runs unless it is nil
+	unsureBytes int64         // their sum
+	clients     clients
+	queues      map[string][]*Event // by mountpoint; once started, each has a worker
+	backlog     int                 // events that are not committed
 }
 
 // client has an observed connection, or events that wait, or both.

@@ -50,8 +50,9 @@ type ended struct {
 	reason string
 }
 
-// maxUnsure limits the connections that wait for a lease. The hooks of further ones are called as if the node had one.
-const maxUnsure = 100_000
+// maxUnsure limits the bytes of the connections that wait for a lease: about 100,000 with ordinary names. The hooks of further ones
+// are called as if the node had one.
+const maxUnsure = 36 << 20
 
 // postpone returns true if the node has no lease, so that the client may be at another node for a long time already. Its hooks are then
 // called again when the lease is back, or by the next incarnation.
@@ -61,7 +62,7 @@ func (j *Journal) postpone(c *Connection, reason string) bool {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if !j.started || len(j.unsure) >= maxUnsure {
+	if !j.started || j.unsureBytes >= maxUnsure {
 		return j.fenced()
 	}
 	c.holds.Add(1)
@@ -69,6 +70,7 @@ func (j *Journal) postpone(c *Connection, reason string) bool {
 		j.workers.Go(j.reportUnsure)
 	}
 	j.unsure = append(j.unsure, ended{c, reason})
+	j.unsureBytes += c.Bytes()
 	return true
 }
 
@@ -85,7 +87,7 @@ func (j *Journal) reportUnsure() {
 			j.mu.Unlock()
 			return
 		}
-		j.unsure = []ended{}
+		j.unsure, j.unsureBytes = []ended{}, 0
 		j.mu.Unlock()
 		j.reportLost(list)
 	}

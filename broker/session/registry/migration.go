@@ -245,6 +245,7 @@ func (v Migrations) EndDeparture(key mqtt.SessionKey, b *store.Batch,
 		v.r.commit(b, func(err error) { done <- err })
 		c.ensurePending().left, former = true, c
 		v.r.forget(c)
+		c.info, c.st.Grants = nil, nil // they are no longer charged
 	})
 	if former != nil {
 		err = <-done

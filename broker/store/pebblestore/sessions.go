@@ -3,6 +3,7 @@ package pebblestore
 import (
 	"encoding/binary"
 	"errors"
+	"maps"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -57,6 +58,8 @@ func (s *session) advance(number uint64) {
 // sessionCache caches the sessions in use. The committer owns the map byKey. Readers share hints.
 type sessionCache struct {
 	byKey map[mqtt.SessionKey]*session // nil = the session does not exist
+	// deleted is at least the size of the client identifiers with nil in byKey. No session is charged for them.
+	deleted int
 
 	mu    sync.Mutex // guards hints and their contents; no other lock is taken with it
 	hints map[uint64]*hint
@@ -72,6 +75,9 @@ type hint struct {
 // maxSessions is the number of sessions in the cache.
 const maxSessions = 1 << 16
 
+// maxDeletedKeys limits sessionCache.deleted, in bytes.
+const maxDeletedKeys = 2 << 20
+
 func newSessions() *sessionCache {
 	return &sessionCache{byKey: map[mqtt.SessionKey]*session{}, hints: map[uint64]*hint{}}
 }
@@ -86,6 +92,10 @@ func (c *sessionCache) remember(key mqtt.SessionKey, s *session) {
 // trim empties the cache when it is too large. It may be called only between groups, because within
 // a group byKey has changes that the database lacks.
 func (c *sessionCache) trim() {
+	if c.deleted >= maxDeletedKeys {
+		maps.DeleteFunc(c.byKey, func(_ mqtt.SessionKey, s *session) bool { return s == nil })
+		c.deleted = 0
+	}
 	if len(c.byKey) < maxSessions {
 		return
 	}
@@ -258,6 +268,7 @@ func (p *plan) moveQueue(key mqtt.SessionKey, s *session, r *store.Session) erro
 // deleteRecord deletes the record and the subscriptions of a session.
 func (p *plan) deleteRecord(key mqtt.SessionKey, s *session) error {
 	p.sessionCache.byKey[key] = nil
+	p.sessionCache.deleted += len(key.ClientID)
 	p.key = appendName(p.key[:0], tagSession, key)
 	if err := p.b.Delete(p.key, nil); err != nil || !s.subscribed {
 		return err

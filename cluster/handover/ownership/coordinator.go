@@ -2,6 +2,7 @@ package ownership
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"hash/fnv"
 	"maps"
 	"slices"
@@ -40,6 +41,17 @@ type request struct {
 	from gossip.Node
 	id   uint64
 	best gossip.Stamp // the greatest ownership record the asker knew
+
+	client string
+}
+
+// lockKey returns the key of a client in Registrar.locks. Locks outlive connections and their charges, so a long name is hashed.
+func lockKey(client string) string {
+	if len(client) <= 128 {
+		return client
+	}
+	sum := sha256.Sum256([]byte(client))
+	return "\xff" + string(sum[:]) // names are UTF-8
 }
 
 // lock is a client at its coordinator. It stays for a while after its last release: the
@@ -58,10 +70,11 @@ func (r *Registrar) asked(now time.Time, from gossip.Node, m *Message) {
 		r.send(from, Message{Type: Stale, Client: m.Client, ID: m.ID, Revision: r.revision})
 		return
 	}
-	l := r.locks[m.Client]
+	key := lockKey(m.Client)
+	l := r.locks[key]
 	if l == nil {
 		l = &lock{}
-		r.locks[m.Client] = l
+		r.locks[key] = l
 	}
 	// A node has one registration of a client at a time: this one is in the
 	// place of what it asked before.
@@ -69,23 +82,25 @@ func (r *Registrar) asked(now time.Time, from gossip.Node, m *Message) {
 		l.holder = request{}
 	}
 	l.queue = slices.DeleteFunc(l.queue, func(x request) bool { return x.from == from })
-	l.queue = append(l.queue, request{from, m.ID, m.Stamp})
+	l.queue = append(l.queue, request{from, m.ID, m.Stamp, m.Client})
 	if l.holder.from != 0 {
 		r.send(from, Message{Type: Queued, Client: m.Client, ID: m.ID})
 		return
 	}
-	r.grant(now, m.Client, l)
+	r.grant(now, key, l)
 }
 
 // grant frees a lock, and gives it to the first request that waits.
-func (r *Registrar) grant(now time.Time, client string, l *lock) {
+func (r *Registrar) grant(now time.Time, key string, l *lock) {
 	l.holder = request{}
 	l.until = now.Add(r.c.LockTimeout)
-	r.ends = append(r.ends, end{client, l.until})
+	r.ends = append(r.ends, end{key, l.until})
 	if len(l.queue) == 0 {
 		return
 	}
-	l.holder, l.queue = l.queue[0], l.queue[1:]
+	l.holder = l.queue[0]
+	l.queue = slices.Delete(l.queue, 0, 1)
+	client := l.holder.client
 	current, present := r.c.Known(client)
 	l.highest = max(l.highest, current.Epoch)
 	if outranks(l.last, current) {
@@ -98,7 +113,8 @@ func (r *Registrar) grant(now time.Time, client string, l *lock) {
 
 // released takes the end of a registration as coordinator.
 func (r *Registrar) released(now time.Time, from gossip.Node, m *Message) {
-	l := r.locks[m.Client]
+	key := lockKey(m.Client)
+	l := r.locks[key]
 	if l == nil {
 		return
 	}
@@ -108,40 +124,40 @@ func (r *Registrar) released(now time.Time, from gossip.Node, m *Message) {
 	same := func(x request) bool { return x.from == from && x.id == m.ID }
 	l.queue = slices.DeleteFunc(l.queue, same)
 	if same(l.holder) {
-		r.grant(now, m.Client, l)
+		r.grant(now, key, l)
 	}
 }
 
 // ended lets go of what a node that is out of reach had asked for.
 func (r *Registrar) ended(now time.Time, n gossip.Node) {
-	for _, client := range slices.Sorted(maps.Keys(r.locks)) {
-		l := r.locks[client]
+	for _, key := range slices.Sorted(maps.Keys(r.locks)) {
+		l := r.locks[key]
 		l.queue = slices.DeleteFunc(l.queue, func(x request) bool { return x.from == n })
 		if l.holder.from == n {
-			r.grant(now, client, l)
+			r.grant(now, key, l)
 		}
 	}
 }
 
 // end is when a lock may end: unless it has been granted or released again since.
 type end struct {
-	client string
-	at     time.Time
+	key string
+	at  time.Time
 }
 
 // expire frees locks whose holders do not answer, and forgets idle ones. They all last equally long.
 func (r *Registrar) expire(now time.Time) {
 	for len(r.ends) > 0 && !now.Before(r.ends[0].at) {
-		client := r.ends[0].client
+		key := r.ends[0].key
 		r.ends = r.ends[1:]
-		l := r.locks[client]
+		l := r.locks[key]
 		if l == nil || now.Before(l.until) {
 			continue
 		}
 		if l.holder.from == 0 && len(l.queue) == 0 {
-			delete(r.locks, client)
+			delete(r.locks, key)
 			continue
 		}
-		r.grant(now, client, l)
+		r.grant(now, key, l)
 	}
 }

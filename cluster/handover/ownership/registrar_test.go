@@ -1,6 +1,8 @@
 package ownership
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -83,5 +85,25 @@ func TestGrant_OnlyCoordinatorKnows(t *testing.T) {
 	r.Receive(now, 2, &Message{Type: Release, Client: "c", ID: 1, Stamp: gossip.Stamp{Epoch: 5, Clock: 1, Node: 2}})
 	if a := r.Connect(now, "c", "token")[0].Admit; a.Owner != 2 || a.Epoch <= 9 {
 		t.Errorf("got %+v", a)
+	}
+}
+
+// TestLock_LongName: the lock orders the connections of such a client, and does not keep its name afterwards.
+func TestLock_LongName(t *testing.T) {
+	name := strings.Repeat("c", 2000)
+	coordinator, ask := start(1), &Message{Type: Ask, Client: name, ID: 7, Revision: 1}
+	sent(t, coordinator.Receive(epoch, 2, ask), Grant, 2)
+	sent(t, coordinator.Receive(epoch, 3, ask), Queued, 3)
+	if got := sent(t, coordinator.Receive(epoch, 2, &Message{Type: Release, Client: name, ID: 7}), Grant, 3); got.Client != name {
+		t.Errorf("the grant is for %q", got.Client)
+	}
+	coordinator.Severed(epoch, 3)
+	for key, l := range coordinator.locks {
+		if strings.Contains(fmt.Sprint(key, l.holder, l.queue[:cap(l.queue)], coordinator.ends), name) {
+			t.Error("an idle lock has the name")
+		}
+	}
+	if coordinator.Tick(epoch.Add(time.Minute)); coordinator.Busy() {
+		t.Error("the lock stays")
 	}
 }

@@ -135,10 +135,12 @@ var resources = []resource{
 	}, set: []string{"max_retained_memory=25%"}},
 	{name: "retained messages with a long user name", restart: true, exhaust: func(x *tenant) bool {
 		long := *x
-		long.user = strings.Repeat("n", 7000)
+		long.user = strings.Repeat("n", 512)
 		x.check(x.do("user/import", "source", password(x.t, long.user, "pw", 101)))
+		x.check(x.do("user/import", "source", password(x.t, long.user+"n", "pw", 101)))
+		_, tooLong := x.connect(packet.Connect{HasUsername: true, Username: long.user + "n", Password: []byte("pw")})
 		c := long.client()
-		return refused(300, func(i int) error { return c.publish(fmt.Sprint("t/", i), noise[:1], true) })
+		return tooLong != nil && refused(3500, func(i int) error { return c.publish(fmt.Sprint("t/", i), noise[:1], true) })
 	}, set: []string{"max_retained_memory=2MB"}},
 	{name: "delayed messages", restart: true, exhaust: func(x *tenant) bool {
 		for range 4 { // more users give a tenant no more
@@ -408,6 +410,50 @@ var floods = []resource{
 		all.Wait()
 		return true
 	}, use: addRole, set: []string{"users.dynamic_security=on"}},
+	{name: "logged failures", exhaust: func(x *tenant) bool {
+		for i := range 20_000 {
+			c, _ := x.connect(packet.Connect{ClientID: "c", Will: &packet.Will{Topic: fmt.Sprintf("%-9000d#", i/2)}})
+			c.Close()
+		}
+		return len(x.broker.Log.String()) < 20<<20
+	}},
+	{name: "audit log", exhaust: func(x *tenant) bool {
+		const topic = "$CONTROL/dynamic-security/v1"
+		x.check(x.do("user/import", "source", "user "+x.user+"\ntopic "+topic+"/#\n"))
+		command := fmt.Sprintf(`{"command":"enableClient","username":%q,"groupname":"%0200[2]d","rolename":"%0200[2]d","clientid":"%0200[2]d"},`, x.user, 0)
+		request, c := []byte(`{"commands":[`+strings.Repeat(command, 300)+`{}]}`), x.client()
+		c.Timeout = 5 * time.Second
+		return refused(200, func(int) error { return c.publish(topic, request, false) })
+	}, use: addRole, set: []string{"users.dynamic_security=on"}},
+	{name: "remembered refusals", exhaust: func(x *tenant) bool {
+		name := strings.Repeat("u", 16_000)
+		x.check(x.do("ban/add", "username", name))
+		for i := range 16_000 {
+			c, _ := x.connect(packet.Connect{ClientID: fmt.Sprint(i / 2), HasUsername: true, Username: name, Password: []byte("x")})
+			c.Close()
+		}
+		return true
+	}},
+	{name: "Sparkplug certificates", exhaust: func(x *tenant) bool {
+		for range 3000 {
+			c, err := x.connect(packet.Connect{SessionExpiry: 3600})
+			x.check(err)
+			x.check(c.subscribe("$sparkplug/certificates/#"))
+			c.Close()
+		}
+		var births []packet.Packet
+		for id := range uint16(250) {
+			births = append(births, &packet.Publish{Topic: "spBv1.0/g/NBIRTH/n", Payload: []byte("x"), QoS: mqtt.AtLeastOnce, PacketID: id + 1})
+		}
+		c := x.client()
+		x.check(c.Send(births...))
+		for range births {
+			_, err := c.Receive()
+			x.check(err)
+		}
+		x.check(c.publish(fmt.Sprintf("spBv1.0/%03000d/NBIRTH/n", 0), []byte("x"), false))
+		return x.counted("retain_refused") == 1
+	}, set: []string{"sparkplug.enabled=on"}},
 	{name: "many short queues", exhaust: func(x *tenant) bool {
 		x.stall(1500, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
 		return x.counted("connections_shed") > 0
@@ -650,7 +696,7 @@ func TestAcceptance_Resources(t *testing.T) {
 func (r resource) run(t *testing.T, minFree int64) {
 	dir := t.TempDir()
 	rules, room := filepath.Join(dir, "rules"), freeDisk(t, dir)-minFree
-	if err := os.WriteFile(rules, []byte("pattern #\npattern read $stream/#\npattern read $queue/#\npattern read $SYS/brokers/#\n"), 0o600); err != nil {
+	if err := os.WriteFile(rules, []byte("pattern #\npattern read $stream/#\npattern read $queue/#\npattern read $sparkplug/#\npattern read $SYS/brokers/#\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	set := []string{fmt.Sprint("memory_limit=", memoryLimit), fmt.Sprint("min_free_disk=", minFree), "acl.acl_file=" + rules,
