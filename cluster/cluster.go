@@ -232,6 +232,13 @@ func (c *Cluster) Stopping() {
 	c.lease.Stopping()
 }
 
+// DismissClients disconnects all clients and refuses further ones, for a node that is no longer a member.
+func (c *Cluster) DismissClients() {
+	c.members.SetLeaving(true)
+	c.members.Seal()
+	c.members.DisconnectAll()
+}
+
 // Lease returns the lease without which this node acknowledges no QoS 1 or 2 message.
 func (c *Cluster) Lease() *lease.Lease { return c.lease }
 

@@ -51,9 +51,8 @@ func (c *Commands) leave(ctx context.Context, x *admin.Call, stop func()) (admin
 		}
 	}
 	text, endReport := c.outcome(c.Node.Self), c.report(time.Duration(every)*time.Second, x.Progress)
-	err = c.depart(ctx, x.Bool("kill_sessions", false), force)
-	endReport()
-	if err != nil {
+	defer endReport()
+	if err := c.depart(ctx, x.Bool("kill_sessions", false), force); err != nil {
 		return nil, err
 	}
 	defer time.AfterFunc(100*time.Millisecond, stop) // the answer goes first
@@ -174,7 +173,9 @@ func (c *Commands) depart(ctx context.Context, kill, force bool) error {
 		n.Log.Info("cluster: this node has left and is stopping")
 		return nil
 	}
-	c.Members.SetLeaving(false)
+	if _, member := n.Directory.View().Member(n.Self); member {
+		c.Members.SetLeaving(false)
+	}
 	c.spools.Abort()
 	if errors.Is(err, membership.ErrNeeded) {
 		return fmt.Errorf("%w. Use --yes to leave anyway", err)
@@ -200,6 +201,10 @@ func (c *Commands) report(every time.Duration, progress func(string)) (end func(
 	var reporting sync.WaitGroup
 	reporting.Go(func() {
 		for progress != nil && c.Node.Sleep(ctx, every) {
+			if _, member := c.Node.Directory.View().Member(c.Node.Self); !member {
+				progress("this node has left; waiting until the replicas on its machine are replaced")
+				continue
+			}
 			sessions := c.Node.Registry.Len()
 			text := fmt.Sprintf("%d sessions and %d messages remain on this node", sessions, c.Members.Waiting()+c.spools.Remaining())
 			if why := c.unfinished(); sessions == 0 && why != "" {

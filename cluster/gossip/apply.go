@@ -122,7 +122,7 @@ func (t *Table) applyReset(now time.Time, p *peer, s *logState, m *Records) {
 	for _, r := range gone {
 		t.change(m.Log, r.Kind, r.Key, func() { t.drop(m.Log, s, r) })
 	}
-	s.reset, s.Have, s.Forgot = nil, m.Last, 0
+	s.reset, s.Have, s.Forgot, s.newest = nil, m.Last, 0, 0
 }
 
 // recoverOwn handles a peer's replica of an own log. It was requested because this node's disk has lost records, or

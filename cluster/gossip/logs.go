@@ -15,6 +15,7 @@ type logState struct {
 	tombs  []tomb // deletions and withdrawals, by number
 	pruned int    // length of tombs after the last call of pruneTombs
 	reset  *reset // set while the log is sent from its beginning
+	newest Seq    // of the records that were stored; above Have while a reset is incomplete
 	// lastTombs is the length of tombs after the last Tick.
 	lastTombs int
 	// behind is Have + 1 at the writer's last digest, so that 0 is none.
@@ -35,6 +36,7 @@ type recordKey struct {
 }
 
 func (s *logState) count(r *Record, n int) {
+	s.newest = max(s.newest, r.Seq)
 	if r.Op == Put {
 		s.puts += n
 		s.sum += uint64(n) * r.sum()
@@ -248,6 +250,12 @@ func (t *Table) Get(k Kind, key string) Entry {
 
 // Have returns the number up to which a log is here.
 func (t *Table) Have(l Log) Seq { return t.peek(l).Have }
+
+// Newest returns the latest incarnation of a node whose durable records have taken effect here.
+func (t *Table) Newest(n Node) uint32 {
+	s := t.peek(Log{n, true})
+	return max(s.Have, s.newest).Incarnation()
+}
 
 // Of returns a node's value of a key of a kind that is not shared.
 func (t *Table) Of(n Node, k Kind, key string) Entry {

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/lunemq/lunemq/cluster/membership"
 )
 
 // TestStalled: what a node says that is connected, but of which nothing arrives any longer, comes
@@ -65,5 +67,24 @@ func stalled(t *testing.T, help func(map[Node]*Table)) {
 	exchange()
 	if !nodes[1].Of(3, kindRoute, "r").Present {
 		t.Error("node 1 does not ask node 2")
+	}
+}
+
+// TestNewest_DuringReset: the first page of a reset takes effect before Have advances, also after a restart.
+func TestNewest_DuringReset(t *testing.T) {
+	now, st, seq := time.Now(), &Memory{}, membership.FirstSeq(7)+1
+	open := func() *Table {
+		x := New(now, Config{Self: 1, Incarnation: 1, Rand: rand.New(rand.NewPCG(1, 1)), ForgetAfter: time.Hour}, st)
+		x.Members(now, []Node{1, 2, 3})
+		return x
+	}
+	x := open()
+	x.Connected(2)
+	page := &Records{Log: Log{3, true}, Reset: true, More: true, Last: seq, Records: []Record{{Seq: seq, Kind: kindRoute, Op: Put, Key: "r"}}}
+	if err := x.Receive(now, 2, page); err != nil {
+		t.Fatal(err)
+	}
+	if got, again := x.Newest(3), open().Newest(3); got != 7 || again != 7 {
+		t.Errorf("got incarnation %d, and %d after a restart", got, again)
 	}
 }

@@ -68,12 +68,7 @@ func (n *node) stopAfterLeave() {
 		return
 	}
 	go func() {
-		for repl.machine.Needed() && repl.ctx.Err() == nil {
-			select {
-			case <-time.After(100 * time.Millisecond):
-			case <-repl.ctx.Done():
-			}
-		}
+		repl.awaitReplaced()
 		n.parent.Stop(nil)
 	}()
 }

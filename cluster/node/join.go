@@ -57,12 +57,16 @@ func (n *node) Join(ctx context.Context) error {
 }
 
 // stopExcluded stops the broker, because the cluster has removed or fenced its node. If the node has failed over to
-// another machine, the broker restarts.
+// another machine, the broker restarts. After a removal it first waits until the replicas on this machine are replaced.
 func (n *node) stopExcluded(err error) {
 	if n.replication != nil && errors.Is(err, membership.ErrFenced) {
 		n.log.Error("cluster: this node has failed over to another machine; restarting", "err", err)
 		n.parent.Stop(broker.ErrRestart)
 		return
+	}
+	if r := n.replication; r != nil && errors.Is(err, membership.ErrRemoved) && r.machine.Needed() {
+		n.cluster.DismissClients()
+		r.awaitReplaced()
 	}
 	n.log.Error("cluster: this node is not permitted to continue, and is stopping", "err", explainRemoval(err))
 	n.parent.Stop(nil)

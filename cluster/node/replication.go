@@ -126,6 +126,7 @@ func (r *replication) awaitStore(ctx context.Context, id membership.Node) (store
 		case <-waited.C:
 			v := n.directory.View()
 			if _, member := v.Member(id); v.Reachable && !member {
+				r.awaitReplaced()
 				return nil, fmt.Errorf("cluster: %w", explainRemoval(membership.ErrRemoved))
 			}
 			if n.parent.Pressure.LowDisk() {
@@ -136,6 +137,23 @@ func (r *replication) awaitStore(ctx context.Context, id membership.Node) (store
 			n.log.Warn("this node is waiting for its store: it is ready when a quorum of its replicas is running and the local replica is current", "state", why)
 		case <-ctx.Done():
 			return nil, broker.ErrClosed
+		}
+	}
+}
+
+// awaitReplaced waits until no store needs the replicas on this machine, whose node is no longer a member, or until the process stops.
+// Two such machines may have the quorum of a store.
+func (r *replication) awaitReplaced() {
+	remind := time.NewTicker(10 * time.Second)
+	defer remind.Stop()
+	for r.machine.Needed() {
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-remind.C:
+			r.node.log.Warn("cluster: this node is no longer a member; its machine stops when its replicas of other nodes are replaced: " +
+				"start the machines that are down, or see cluster show on another node")
+		case <-r.ctx.Done():
+			return
 		}
 	}
 }
@@ -204,6 +222,9 @@ func (r *replication) runNode(id membership.Node, run *replica.Store) (stop func
 	return func() {
 		if r.ctx.Err() != nil {
 			return
+		}
+		if _, member := n.directory.View().Member(id); !member && !alone {
+			return // cluster leave or Directory.Lost stops the process; a restart would not open the replicas again
 		}
 		if run.Failed() == nil { // a planned handover: clients are disconnected in order, while the store still commits
 			n.log.Warn("this node fails over to another machine, and returns when its disk has space and its replica is intact", "disk_low", n.parent.Pressure.LowDisk())

@@ -96,7 +96,7 @@ func (m *Members) watch(changes []gossip.Change) {
 
 func (m *Members) setNewest(n membership.Node) {
 	if p := m.Peer(n); p != nil && m.table.Keeps(n) {
-		p.SetNewest(m.table.Have(gossip.Log{Node: n, Durable: true}).Incarnation())
+		p.SetNewest(m.table.Newest(n))
 	}
 }
 

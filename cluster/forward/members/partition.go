@@ -101,12 +101,12 @@ func (m *Members) reach() {
 	}
 	if old.quorum && !s.quorum && !n.Started().IsZero() && n.Config.Partition == "quorum" {
 		n.Log.Error("cluster: no quorum is reachable: refusing clients until it is restored", "setting", "cluster.partition")
-		n.Go(m.disconnectAll)
+		n.Go(m.DisconnectAll)
 	}
 }
 
-// disconnectAll closes the connections of all clients, which may be connected to the quorum by now.
-func (m *Members) disconnectAll() {
+// DisconnectAll closes the connections of all clients, which may be connected to the quorum by now.
+func (m *Members) DisconnectAll() {
 	now, r := time.Now(), m.node.Registry
 	r.Each(func(x *registry.Client) bool {
 		r.Disconnect(now, x.Key(), mqtt.UseAnotherServer, false)

@@ -145,7 +145,9 @@ func (d *Directory) keep() {
 		cancel()
 		if endsMembership(err) {
 			d.mu.Lock()
-			d.end(err)
+			if d.own.leaving == 0 && d.own.member != nil { // else the next attempt reports it, unless Leave succeeds
+				d.end(err)
+			}
 			d.mu.Unlock()
 			d.publish()
 		}

@@ -85,6 +85,8 @@ type Machine struct {
 	peers []link.Peer
 	// since records when each current problem began. Owned by run.
 	since map[problem]time.Time
+	// known is the last time at which a member may have known this machine. Owned by run.
+	known time.Time
 	// shortages are those of disk space. Owned by run.
 	shortages shortages
 	// incidents has the replicas that are or were damaged, by node. Owned by run.
@@ -101,6 +103,7 @@ type Machine struct {
 	metrics    atomic.Pointer[Metrics]
 	soleDamage atomic.Pointer[string] // describes the damage of this machine's node's only replica, if it does not open
 	failed     atomic.Bool            // Config.Failed was called
+	forgotten  atomic.Bool            // see checkForgotten
 	replicated atomic.Bool            // the store of this machine's node has voters on other machines
 
 	mu       sync.Mutex                        // guards the fields below

@@ -416,6 +416,27 @@ func TestMachine_LeaveTogether(t *testing.T) {
 	})
 }
 
+// TestMachine_LeaveWhileAway: a machine has missed the replacement of its replicas. It is needed until all members have refused it.
+func TestMachine_LeaveWhileAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		defer s.close()
+		s.found(4)
+		s.await(4)
+		s.stop(4, false)
+		s.update(3)
+		s.await(3)
+		timetest.Sleep(5 * time.Second)
+		s.stop(3, false)
+		if s.again(3, 2*forgottenAfter, 4); !s.all[3].Needed() {
+			t.Error("it is not needed although a member has not answered")
+		}
+		if s.again(3, 2*forgottenAfter, 3); s.all[3].Needed() {
+			t.Error("it is still needed")
+		}
+	})
+}
+
 // TestMachine_OldReport: machine 3 is lost while it leads the group of node 3, of which machine 1 then gets a replica.
 // What machine 3 had reported before is no reason to delete that, when machine 5 should have it instead.
 func TestMachine_OldReport(t *testing.T) {

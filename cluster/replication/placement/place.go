@@ -2,6 +2,7 @@ package placement
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -69,6 +70,7 @@ func (m *Machine) replicaCount(node membership.Node) int {
 func (m *Machine) place() {
 	members := m.view.Load().Members
 	m.connect(members)
+	m.checkForgotten(time.Now(), members)
 	if len(members) == 0 {
 		return
 	}
@@ -146,6 +148,22 @@ func (m *Machine) connect(members []membership.Member) {
 	}
 	m.peers = peers
 	m.mesh.Peers(peers)
+}
+
+// forgottenAfter outlasts the start of a machine, which refuses former members until it has opened its replicas, and the pause
+// before the next attempt to link.
+const forgottenAfter = 15 * time.Second
+
+// checkForgotten notes whether this machine has left, and all members refuse its links. Then its replicas were replaced while it was
+// unreachable, and no report will tell it so.
+func (m *Machine) checkForgotten(now time.Time, members []membership.Member) {
+	if m.known.IsZero() || slices.ContainsFunc(members, func(x membership.Member) bool {
+		s := m.mesh.State(x.ID)
+		return x.ID == m.config.Self.ID || s.Up || !errors.Is(s.Err, link.UnknownNode)
+	}) {
+		m.known = now
+	}
+	m.forgotten.Store(now.Sub(m.known) >= forgottenAfter)
 }
 
 // stored returns the nodes that have a replica in Config.Dir.

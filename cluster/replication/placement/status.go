@@ -41,9 +41,9 @@ func (m *Machine) Overview() map[membership.Node]NodeStatus {
 	return all
 }
 
-// Needed reports whether this machine has replicas of other nodes' stores.
+// Needed reports whether this machine has replicas of other nodes' stores that may still be members of their groups.
 func (m *Machine) Needed() bool {
-	return slices.ContainsFunc(m.nodes(), func(n membership.Node) bool { return n != m.config.Self.ID })
+	return !m.forgotten.Load() && slices.ContainsFunc(m.nodes(), func(n membership.Node) bool { return n != m.config.Self.ID })
 }
 
 // Reaches reports whether there is a link with the machine of another node.

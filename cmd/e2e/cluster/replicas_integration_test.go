@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -349,6 +350,30 @@ func TestAcceptance_ReplicasLeave(t *testing.T) {
 	x.Start(3)
 	x.AwaitConverged()
 	x.AwaitReplicated()
+}
+
+// TestAcceptance_ReplicasLeaveWhileFrozen: a machine returns after its node has left and its replicas were replaced. It disconnects its
+// clients and stops.
+func TestAcceptance_ReplicasLeaveWhileFrozen(t *testing.T) {
+	x := e2etest.StartReplicated(t)
+	subs := x.Subscribers(2, 3)
+	x.AwaitConverged()
+	x.Queue(subs)
+	d := x.Nodes[3]
+	_ = d.Cmd.Process.Signal(syscall.SIGSTOP)
+	x.Until("the node has left", func() bool {
+		_, err := x.Admin(1, "cluster", "leave", "node="+x.Name(3), "--kill_sessions")
+		return err == nil
+	})
+	x.Nodes[3] = nil
+	x.AwaitReplicated()
+	_ = d.Cmd.Process.Signal(syscall.SIGCONT)
+	late := time.AfterFunc(time.Minute, func() { _ = d.Cmd.Process.Kill() })
+	_ = d.Cmd.Wait()
+	if !late.Stop() || !strings.Contains(d.Log.String(), "run lunemq rejoin") {
+		t.Errorf("the machine has not stopped with a remedy:\n%s", d.Log)
+	}
+	x.CheckIntact(subs, 1)
 }
 
 // TestAcceptance_ReplicasGrow: a cluster grows from one node to five, and shrinks to one again, while messages wait for
