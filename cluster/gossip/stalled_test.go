@@ -73,18 +73,18 @@ func stalled(t *testing.T, help func(map[Node]*Table)) {
 // TestNewest_DuringReset: the first page of a reset takes effect before Have advances, also after a restart.
 func TestNewest_DuringReset(t *testing.T) {
 	now, st, seq := time.Now(), &Memory{}, membership.FirstSeq(7)+1
-	open := func() *Table {
-		x := New(now, Config{Self: 1, Incarnation: 1, Rand: rand.New(rand.NewPCG(1, 1)), ForgetAfter: time.Hour}, st)
+	open := func(incarnation uint32) *Table {
+		x := New(now, Config{Self: 1, Incarnation: incarnation, Rand: rand.New(rand.NewPCG(1, 1)), ForgetAfter: time.Hour}, st)
 		x.Members(now, []Node{1, 2, 3})
 		return x
 	}
-	x := open()
+	x := open(1)
 	x.Connected(2)
 	page := &Records{Log: Log{3, true}, Reset: true, More: true, Last: seq, Records: []Record{{Seq: seq, Kind: kindRoute, Op: Put, Key: "r"}}}
 	if err := x.Receive(now, 2, page); err != nil {
 		t.Fatal(err)
 	}
-	if got, again := x.Newest(3), open().Newest(3); got != 7 || again != 7 {
+	if got, again := x.Newest(3), open(2).Newest(3); got != 7 || again != 7 {
 		t.Errorf("got incarnation %d, and %d after a restart", got, again)
 	}
 }

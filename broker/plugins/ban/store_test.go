@@ -137,9 +137,9 @@ func TestFlapping_TenantHasAShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := new(plugin)
 		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{p}, Pressure: pressure.NewFixed(0, 256<<20)})
-		b.Set("ban.flapping.max_connects=1")
 		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
 		r, name := p.run.Load(), strings.Repeat("u", 60_000)
+		r.config.Store(&Config{MaxConnects: 1, Window: time.Minute, Duration: 5 * time.Minute})
 		flap := func(mountpoint string, id int) (banned bool) {
 			c := &hook.Client{Key: mqtt.SessionKey{Mountpoint: mountpoint, ClientID: fmt.Sprint(id)}, Username: name}
 			r.OnRegister(c, nil)
