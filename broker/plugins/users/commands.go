@@ -43,6 +43,9 @@ func checkArgs(c *admin.Call) error {
 		names := []string{value}
 		switch arg {
 		case "roles", "groups":
+			if limited(c.Arg("mountpoint")) && strings.Count(value, ",") >= maxClientRoles { // before the list takes memory
+				return usageError(arg, fmt.Errorf("a user may have %d roles and %d groups", maxRoles, maxGroups))
+			}
 			names = list(c, arg)
 		case "mountpoint", "client-id", "description":
 			if value == "" {

@@ -102,7 +102,8 @@ func (p *plugin) checkHashMemory(ctx context.Context, tx *shared.Tx) error {
 			continue
 		}
 		hash := decodeUser(c.New).hash
-		if h, _ := pwhash.ParseStored(hash); int64(h.Memory()) > most && !strings.Contains(c.Old, hash) {
+		old, _ := splitUser(c.Old)
+		if h, _ := pwhash.ParseStored(hash); int64(h.Memory()) > most && old.hash != hash {
 			return fmt.Errorf("the hash of the user %q needs more than %d KiB to check; set the password instead, or raise memory_limit", name, most)
 		}
 	}

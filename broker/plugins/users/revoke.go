@@ -69,6 +69,7 @@ func (p *plugin) reviewChanges(before, after *snapshot, changes iter.Seq[shared.
 		if r := before.realm(x.mountpoint); !r.charged.Swap(true) {
 			bytes += 128 * int64(len(r.roles)+len(r.groups)) // its maps
 		}
+		bytes += 256 * int64(len(before.hashes[x.mountpoint]))
 		x.superseded.Charge(snapshotBytes + bytes)
 	}
 }

@@ -3,7 +3,7 @@ package users
 import (
 	"iter"
 	"maps"
-	"strings"
+	"math/bits"
 	"sync/atomic"
 
 	"github.com/lunemq/lunemq/broker/plugins/internal/pwhash"
@@ -27,10 +27,16 @@ type snapshot struct {
 // userCount counts the users of a mountpoint, and those with a SCRAM verifier.
 type userCount struct{ users, verifiers int }
 
-// hashUses has the kinds of hashes in a mountpoint, by hashParameters.
-type hashUses map[string]hashUse
+// hashUses has the kinds of hashes in a mountpoint, by costClass.
+type hashUses map[int32]hashUse
 
-// hashUse counts the hashes that take equally long to check.
+// costClass rounds a cost down to three binary digits. A tenant can choose any, but each change copies its hashUses, and each login reads them.
+func costClass(cost int32) int32 {
+	drop := max(0, bits.Len32(uint32(cost))-3)
+	return cost >> drop << drop
+}
+
+// hashUse counts the hashes that take about equally long to check. example is the slowest that it has had.
 type hashUse struct {
 	users   int
 	example pwhash.Hash
@@ -146,10 +152,11 @@ func (s *snapshot) countUser(mountpoint, record string, n int) {
 	if c.hash == "" {
 		return
 	}
-	key := hashParameters(c.hash)
+	h, _ := pwhash.ParseStored(c.hash) // it was checked before it was stored
+	key := costClass(h.Cost())
 	use, known := s.hashes[mountpoint][key]
-	if !known {
-		use.example, _ = pwhash.ParseStored(c.hash) // it was checked before it was stored
+	if !known || h.Cost() > use.example.Cost() {
+		use.example = h
 	}
 	use.users += n
 	if use.users > 0 {
@@ -157,14 +164,6 @@ func (s *snapshot) countUser(mountpoint, record string, n int) {
 	} else {
 		delete(s.hashes[mountpoint], key)
 	}
-}
-
-// hashParameters returns a hash without its salt and sum.
-func hashParameters(hash string) string {
-	for range 2 {
-		hash = hash[:max(0, strings.LastIndexByte(hash, '$'))]
-	}
-	return hash
 }
 
 func (s *snapshot) replaceRealms(changed map[string]*realm) {

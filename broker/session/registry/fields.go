@@ -2,6 +2,7 @@ package registry
 
 import (
 	"encoding/hex"
+	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin/query"
@@ -82,7 +83,7 @@ var fields = append([]field{
 
 	{"msg_ref", query.Number, ofItem(func(r *row) query.Value { return query.Int(r.item.Number) })},
 	{"msg_qos", query.Number, ofItem(func(r *row) query.Value { return query.Int(r.item.Delivery.QoS) })},
-	{"routing_key", query.Text, ofItem(func(r *row) query.Value { return query.String(r.item.Message.Topic) })},
+	{"routing_key", query.Text, ofItem(func(r *row) query.Value { return query.String(strings.Clone(r.item.Message.Topic)) })},
 	{"dup", query.Flag, ofItem(func(r *row) query.Value { return query.Bool(r.item.Inflight) })},
 	{"payload", query.Text, ofItem(func(r *row) query.Value { return query.String(text(r.item.Message.Payload)) })},
 }, detailFields...)

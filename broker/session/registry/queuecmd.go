@@ -163,7 +163,7 @@ func describe(h *QueuedMessage) []any {
 	if !h.Message.Expires.IsZero() {
 		expires = h.Message.Expires
 	}
-	return []any{h.Number, state, int(h.Delivery.QoS), h.Message.Topic, len(h.Message.Payload), expires}
+	return []any{h.Number, state, int(h.Delivery.QoS), strings.Clone(h.Message.Topic), len(h.Message.Payload), expires}
 }
 
 // peek returns the cells of peekColumns.
@@ -185,7 +185,7 @@ func peek(h *QueuedMessage, most int) []any {
 			list = append(list, u.Key+"="+u.Value)
 		}
 	}
-	return []any{h.Number, h.Message.Topic, text(payload) + more, strings.Join(list, " ")}
+	return []any{h.Number, strings.Clone(h.Message.Topic), text(payload) + more, strings.Join(list, " ")}
 }
 
 // preview is the number of rows that a command shows without --yes.

@@ -417,6 +417,21 @@ var floods = []resource{
 		}
 		return len(x.broker.Log.String()) < 20<<20
 	}},
+	{name: "hash parameters", exhaust: func(x *tenant) bool {
+		for part := range 10 {
+			var users strings.Builder
+			for i := range 1000 {
+				fmt.Fprintf(&users, "u%d:$7$%[1]d$YQ==$%s==\n", 1+1000*part+i, strings.Repeat("A", 86))
+			}
+			x.check(x.do("user/import", "source", users.String()))
+		}
+		for i := range 500 {
+			x.check(x.do("user/set", "username", "u1", "description", fmt.Sprint(i)))
+		}
+		hash := "$argon2id$v=19$m=65536,t=1,p=1$c2FsdHNhbHQ$" + strings.Repeat("A", 43)
+		x.check(x.do("user/set", "username", "u1", "description", hash))
+		return strings.Contains(fmt.Sprint(x.do("user/passwd", "username", "u1", "hash", hash)), "KiB to check")
+	}},
 	{name: "audit log", exhaust: func(x *tenant) bool {
 		const topic = "$CONTROL/dynamic-security/v1"
 		x.check(x.do("user/import", "source", "user "+x.user+"\ntopic "+topic+"/#\n"))
