@@ -23,7 +23,6 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
-	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
 // byPrefix admits a client with the identifier MOUNTPOINT-NAME to that mountpoint.
@@ -145,36 +144,6 @@ func TestTenants_MarksSurviveARestart(t *testing.T) {
 		for _, tenant := range []string{"acme", "beta"} {
 			c, _ := x.Node(2).Connect(scenario.Persistent(tenant + "-c"))
 			scenario.Expect(t, c, tenant)
-		}
-	})
-}
-
-// TestTenants_MarkWithoutMountpoint: the mark that an earlier version has stored holds for each channel.
-func TestTenants_MarkWithoutMountpoint(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		x, acme, _ := twoTenants(t)
-		acme.sub.Close()
-		scenario.Quiesce()
-		x.Cut(2, 1)
-		scenario.PublishEach(t, acme.pub, "x")
-		scenario.Quiesce()
-		n, b := x.Node(2), store.Batch{Sync: true}
-		if err := n.Store.Records(format.LinkMark, func(name string, value []byte) bool {
-			b.DropRecord(name)
-			b.PutRecord(strings.TrimSuffix(name, "/acme"), value)
-			return true
-		}); err != nil || b.Empty() {
-			t.Fatalf("no mark: %v", err)
-		}
-		b.Submit(n.Store, func(error) {})
-		synctest.Wait()
-		n.Kill()
-		x.Sever(1, 2)
-		x.Heal()
-		n.Start()
-		c, _ := n.Connect(scenario.Persistent("acme-c"))
-		if scenario.Expect(t, c, "x"); x.Node(1).Cluster.Waiting() != 0 {
-			t.Error("the message is not acknowledged")
 		}
 	})
 }

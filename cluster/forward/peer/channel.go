@@ -52,7 +52,7 @@ func (p *Peer) channelLocked(mountpoint string) *channel {
 	if ch := p.byMountpoint[mountpoint]; ch != nil {
 		return ch
 	}
-	return p.addChannel(strings.Clone(mountpoint), &storedChannel{marks: p.commonMarks})
+	return p.addChannel(strings.Clone(mountpoint), &storedChannel{})
 }
 
 // storedChannel is what the store has of a channel.

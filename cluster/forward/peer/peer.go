@@ -50,8 +50,6 @@ type Peer struct {
 	pools  pools
 	soon   local.Throttle // of wake
 	newest atomic.Uint32  // see SetNewest
-	// commonMarks are the stored marks without a mountpoint, from a version without channels. A channel begins with them.
-	commonMarks [2][]byte
 
 	mu           sync.Mutex // guards what follows
 	channels     []*channel // only appended to, so a copy of the slice may be used without the lock
@@ -113,14 +111,9 @@ func Stored(n *local.Node) (nodes []membership.Node, err error) {
 // restore adds the channels that have messages or marks in the store.
 func (p *Peer) restore() (err error) {
 	st, all := p.node.Store, map[string]*storedChannel{}
-	for k := range p.logs {
-		if p.commonMarks[k], err = store.ReadRecord(st, logName(p.ID, k)); err != nil {
-			return err
-		}
-	}
 	of := func(mountpoint string) *storedChannel {
 		if all[mountpoint] == nil {
-			all[strings.Clone(mountpoint)] = &storedChannel{marks: p.commonMarks}
+			all[strings.Clone(mountpoint)] = &storedChannel{}
 		}
 		return all[mountpoint]
 	}
