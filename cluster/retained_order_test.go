@@ -315,6 +315,52 @@ func TestLater_Session(t *testing.T) {
 	}
 }
 
+// TestPartition_CleanSessionEndsNoPersistentOne: a node that is cut off has the greater ownership record and the later time,
+// as with a clock that is ahead.
+func TestPartition_CleanSessionEndsNoPersistentOne(t *testing.T) {
+	for _, clean := range []string{"ends", "stays"} {
+		for _, owner := range []string{"runs", "restarts", "is asked while down", "is fenced"} {
+			scenario.ThreeNodes(t, clean+", owner "+owner, clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+				pub := scenario.Publisher(x, 1)
+				scenario.Isolate(x, 3)
+				scenario.Sleep(time.Second)
+				scenario.ExpectNewSession(t, x.Node(2), "a").Close()
+				scenario.PublishEach(t, pub, "x")
+				scenario.Sleep(time.Second)
+				var c *brokertest.Client
+				for range 3 {
+					c = scenario.Reconnect(t, x.Node(3), scenario.CleanStart)
+				}
+				if clean == "ends" {
+					c.Close()
+				}
+				if scenario.Sleep(time.Second); owner != "runs" {
+					x.Node(2).Kill()
+				}
+				x.Heal()
+				scenario.Sleep(10 * time.Second)
+				want, p := []string{"x"}, scenario.Persistent("c")
+				switch owner {
+				case "is asked while down":
+					scenario.ExpectUnavailable(t, x.Node(1), p)
+				case "is fenced":
+					want, p.CleanStart = nil, true
+					scenario.Reconnect(t, x.Node(1), p)
+				}
+				if owner != "runs" {
+					x.Node(2).Start()
+				}
+				scenario.Sleep(10 * time.Second)
+				if clean == "stays" {
+					c.Ended()
+				}
+				scenario.Expect(t, scenario.ExpectResumed(t, x.Node(1)), want...)
+				scenario.ExpectAtRest(t, x, 3)
+			})
+		}
+	}
+}
+
 // TestLater_Restore: an old backup of one node neither resets nor revives retained messages, and does not take a
 // connected client's session.
 func TestLater_Restore(t *testing.T) {

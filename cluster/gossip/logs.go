@@ -180,14 +180,22 @@ func (t *Table) versions(k Kind, key string) []Version {
 }
 
 // best returns the winning record of a shared key, deletions included, and its log.
-func (t *Table) best(k Kind, key string) (e Entry, in Log) {
-	for _, r := range t.versions(k, key) {
+func (t *Table) best(k Kind, key string) (e Entry, in Log) { return bestOf(t.versions(k, key)) }
+
+// GetDurable returns the winning record of a shared key in the durable logs, or zero.
+func (t *Table) GetDurable(k Kind, key string) Entry {
+	e, _ := bestOf(slices.DeleteFunc(t.versions(k, key), func(v Version) bool { return !v.Log.Durable }))
+	return e
+}
+
+func bestOf(versions []Version) (e Entry, in Log) {
+	for _, r := range versions {
 		if r.Op == Withdraw {
 			continue
 		}
 		// Equal stamps come from the two logs of one node. The choice must be the same everywhere.
 		if c := r.Stamp.Compare(e.Stamp); in.Node == 0 || c > 0 || c == 0 && r.Log.compare(in) > 0 {
-			e, in = Entry{Node: r.Log.Node, Stamp: r.Stamp, Present: r.Op == Put, Value: r.Value}, r.Log
+			e, in = Entry{Node: r.Log.Node, Stamp: r.Stamp, Present: r.Op == Put, Value: r.Value, Durable: r.Log.Durable}, r.Log
 		}
 	}
 	return e, in

@@ -34,6 +34,8 @@ type Entry struct {
 	// Volatile is set by Get for a value that does not survive a restart of Node.
 	Volatile bool
 	Value    []byte
+	// Durable is set if the value or deletion of a shared key is in a durable log.
+	Durable bool
 }
 
 // Change describes a key that has a new value. For a shared kind it covers all writers, so the last

@@ -92,17 +92,45 @@ func (c *Ownership) Fenced() gossip.Clock {
 	return c.Cleared
 }
 
+// Established reports whether the record is that of a persistent session that a client has used in this cluster. One from the disk of
+// a node that has rejoined is not.
+func (c *Ownership) Established() bool { return c.Node != 0 && !c.Volatile && c.Connected != 0 }
+
+// Shadowed reports whether the winning record of a client hides that of an established session without ending the session. The winner is then
+// of a session that ends with its connection, which needs no quorum, so its node may have been unaware of the other.
+func (t *Table) Shadowed(name string, c Ownership) bool {
+	if !c.Established() {
+		return false
+	}
+	winner := t.Get(Session, name)
+	followsFence := winner.Stamp.Epoch >= c.Stamp.Epoch+GenerationStep/2
+	return !winner.Durable && winner.Node != c.Node && !followsFence && OwnershipOf(winner).Generation != c.Generation &&
+		t.GetDurable(Session, name).Stamp.Compare(c.Stamp) <= 0
+}
+
+// Unshadowed is Ownership, but prefers a record that is Shadowed, unless the winner is a session of this node.
+func (t *Table) Unshadowed(name string) Ownership {
+	c := t.Ownership(name)
+	if c.Stamp.Node == 0 || c.Node == t.node.Self || c.Node != 0 && !c.Volatile {
+		return c
+	}
+	if stored := OwnershipOf(t.GetDurable(Session, name)); t.Shadowed(name, stored) {
+		return stored
+	}
+	return c
+}
+
 // ConnectedElsewhere reports whether a client has connected to another node after a time.
 func (t *Table) ConnectedElsewhere(name string, after gossip.Clock) bool {
 	c := t.Ownership(name)
 	return c.Stamp.Node != 0 && c.Stamp.Node != t.node.Self && c.Time() > after
 }
 
-// Lookup is Ownership for callers that do not hold the lock.
+// Lookup is Unshadowed for callers that do not hold the lock.
 func (t *Table) Lookup(name string) Ownership {
 	t.Lock()
 	defer t.Unlock()
-	return t.Ownership(name)
+	return t.Unshadowed(name)
 }
 
 // PutOwnership records this node as the owner of a session. It returns false if a record with a greater stamp exists.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -218,7 +219,7 @@ func (w *worker) putOwnership() {
 	defer m.table.Unlock()
 	w.session.locked(func() { w.session.arriving = false })
 	if !m.table.PutOwnership(w.session.name, w.session.claim.Stamp.Epoch+1, true, &w.session.claim.Facts) {
-		m.Abandon(w.session.name, w.session.claim.Facts)
+		m.Abandon(w.session.name, table.Ownership{Node: m.node.Self, Stamp: m.table.Stamp(w.session.claim.Stamp.Epoch + 1), Facts: w.session.claim.Facts})
 	}
 	m.table.Later(func() { // behind the ownership record
 		var b store.Batch

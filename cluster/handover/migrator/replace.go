@@ -90,13 +90,26 @@ func (m *Migrator) watch(changes []gossip.Change) {
 			continue
 		}
 		if change.Before.Present && change.Before.Node == m.node.Self && change.Now.Stamp.Node != 0 && change.Now.Node != m.node.Self {
-			m.Abandon(change.Key, table.OwnershipOf(change.Before).Facts)
+			own := table.OwnershipOf(change.Before)
+			if own.Volatile = !change.Before.Durable; !m.renew(change.Key, own) {
+				m.Abandon(change.Key, own)
+			}
 		}
 		m.checkFormer(change.Key)
 		if change.Now.Present {
 			m.releaseOrphans(change.Key)
 		}
 	}
+}
+
+// renew writes this node's ownership record again if it is only shadowed, and reports whether it has. Called with the table's lock held, so
+// that the record is saved together with its withdrawal.
+func (m *Migrator) renew(client string, own table.Ownership) bool {
+	if !m.table.Shadowed(client, own) || !m.Stays(client) { // Abandon ends a migration, and reclaim follows
+		return false
+	}
+	defer m.node.Wake()
+	return m.table.Put(true, table.Session, client, m.table.Stamp(m.table.Ownership(client).Stamp.Epoch+1), own.Append(nil))
 }
 
 // checkFormer abandons the subscriber for a session that has left, if the ownership record is deleted or of another
@@ -108,7 +121,7 @@ func (m *Migrator) checkFormer(client string) {
 	if s == nil || !s.state.Left {
 		return
 	}
-	if c := m.table.Ownership(client); c.Stamp.Node != 0 && c.Generation != s.generation {
+	if c := m.table.Unshadowed(client); c.Stamp.Node != 0 && c.Generation != s.generation {
 		s.abandonFormer()
 		m.applyEffects(client, m.machine.Abandon(client))
 	}
@@ -143,9 +156,9 @@ func (s *session) abandon(do func(w *worker)) {
 func (m *Migrator) Hold() bool { return m.holds.Load() > 0 }
 
 // Abandon gives up a session of this node, if it has one, because a greater ownership record has won. Its connection
-// ends, and its messages go to the session of that ownership record. old are the facts of this node's ownership record.
+// ends, and its messages go to the session of that ownership record. old is this node's ownership record, of which only the facts may be set.
 // Called with the table's lock held.
-func (m *Migrator) Abandon(client string, old table.Facts) {
+func (m *Migrator) Abandon(client string, old table.Ownership) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if s := m.sessions[client]; !m.machine.Owns(client) || s != nil && s.arriving { // else putOwnership decides
@@ -159,7 +172,7 @@ func (m *Migrator) Abandon(client string, old table.Facts) {
 }
 
 // surrender is the step of Abandon.
-func (w *worker) surrender(old table.Facts) {
+func (w *worker) surrender(old table.Ownership) {
 	m := w.migrator
 	winner := w.reclaim(&old)
 	if winner.Node == m.node.Self { // the client has connected here since
@@ -173,7 +186,7 @@ func (w *worker) surrender(old table.Facts) {
 	}
 	m.node.Log.Debug("cluster: a session was replaced on another node; forwarding its messages", "client_id", w.session.key.ClientID)
 	m.node.Registry.DropWill(w.session.key)
-	m.Drain(w.session.name, old, rec.Subscriptions, func() { w.migrations.Withdraw(w.session.key) })
+	m.Drain(w.session.name, old.Facts, rec.Subscriptions, func() { w.migrations.Withdraw(w.session.key) })
 	m.node.Router.Barrier()
 	after := uint64(0)
 	for {
@@ -211,17 +224,17 @@ func (w *worker) surrender(old table.Facts) {
 
 // reclaim returns the winning ownership record. If that is of an earlier connection, reclaim first claims the session
 // again. Such a record has a greater epoch if its node was cut off while the client reconnected to it. A persistent
-// session keeps its record unless it was last used before this one began.
-func (w *worker) reclaim(old *table.Facts) table.Ownership {
+// session keeps its record unless it was last used before this one began, and an established one never yields to a volatile one.
+func (w *worker) reclaim(old *table.Ownership) table.Ownership {
 	m := w.migrator
 	rec, _ := w.migrations.Record(w.session.key)
 	m.table.Lock()
 	defer m.table.Unlock()
 	c := m.table.Ownership(w.session.name)
-	earlier := c.Time() < old.Connected &&
+	earlier := c.Time() < old.Connected && (rec != nil || !c.Established()) &&
 		(c.Node == 0 || c.Volatile || max(c.Stamp.Clock, c.Generation) < old.Generation)
-	if earlier && c.Stamp.Node != m.node.Self && m.node.Registry.Get(w.session.key) != nil &&
-		m.table.PutOwnership(w.session.name, c.Stamp.Epoch+1, rec != nil, old) {
+	if (earlier || rec != nil && m.table.Shadowed(w.session.name, *old)) && c.Stamp.Node != m.node.Self && m.node.Registry.Get(w.session.key) != nil &&
+		m.table.PutOwnership(w.session.name, c.Stamp.Epoch+1, rec != nil, &old.Facts) {
 		return m.table.Ownership(w.session.name)
 	}
 	return c

@@ -141,7 +141,8 @@ func (s *Sessions) decide(reg *registration, noQuorum error) {
 	confirmed := noQuorum == nil
 	exists := c.Node != 0 && c.Node != s.Node.Self && c.Stamp != reg.known
 	if confirmed && !exists && rival != 0 && reg.conn.CleanStart && !s.Members.Peer(rival).Up() {
-		reg.discarded, rival = true, 0 // this fences the session, if that node has stored one
+		reg.discarded, rival = true, 0            // this fences the session, if that node has stored one
+		reg.volatile, reg.bypassed = false, false // these were about another node's session
 	}
 	if confirmed && !exists && rival == 0 {
 		s.Table.Later(func() { s.proceed(reg) })
@@ -164,7 +165,7 @@ func (s *Sessions) decide(reg *registration, noQuorum error) {
 		time.AfterFunc(Interval/2+rand.N(Interval), func() { s.Node.Go(func() { s.propose(reg) }) }) // at random: both may yield
 		return
 	case rival != 0:
-		err = s.unreachable(rival, "it was creating the session")
+		err = s.unreachable(rival, "it has the session or was creating it")
 	case s.Lease.Required():
 		err = fmt.Errorf("cluster: cannot create a persistent session: %w; see cluster show", noQuorum)
 	default:
@@ -178,10 +179,12 @@ func (s *Sessions) refuseAdmitted(reg *registration, err error) {
 	reg.then(false, err)
 }
 
-// rival returns another member that has a claim for a session, or 0. Called with the table's lock held.
+// rival returns another member that has a claim for a session or a shadowed ownership record, or 0. Called with the table's lock held.
 func (s *Sessions) rival(name string) membership.Node {
+	stored := table.OwnershipOf(s.Table.GetDurable(table.Session, name))
+	shadowed := s.Table.Shadowed(name, stored)
 	for _, m := range s.Members.View().Members {
-		if m.ID != s.Node.Self && s.Table.Of(m.ID, table.Claim, name).Present {
+		if m.ID != s.Node.Self && (s.Table.Of(m.ID, table.Claim, name).Present || shadowed && m.ID == stored.Node) {
 			return m.ID
 		}
 	}

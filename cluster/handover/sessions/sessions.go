@@ -241,7 +241,7 @@ func (s *Sessions) Registered(_ time.Time, n *registry.Connection, err error) {
 func (s *Sessions) claim(reg *registration) {
 	n, now := reg.conn, s.Table.Clock(time.Now())
 	c := s.Table.Ownership(reg.name)
-	if reg.discarded && !c.Volatile {
+	if reg.discarded && !reg.volatile {
 		reg.epoch = reg.fenceEpoch()
 		s.Node.Metrics.SessionsReplaced.Inc(1)
 	}
@@ -253,7 +253,7 @@ func (s *Sessions) claim(reg *registration) {
 		c.Cleared = now
 	}
 	if !s.Table.PutOwnership(reg.name, max(reg.epoch, c.Stamp.Epoch+1), n.Expiry > 0, &c.Facts) {
-		s.Migrator.Abandon(reg.name, c.Facts)
+		s.Migrator.Abandon(reg.name, table.Ownership{Facts: c.Facts})
 	} else if s.Node.Registry.Get(n.Info.Key) == nil { // the session has ended already
 		s.Ended(n.Info.Key)
 	}
@@ -297,7 +297,7 @@ func (s *Sessions) Registering() int {
 func (s *Sessions) Owner(key mqtt.SessionKey) string {
 	s.Table.Lock()
 	defer s.Table.Unlock()
-	c := s.Table.Ownership(format.SessionName(key))
+	c := s.Table.Unshadowed(format.SessionName(key))
 	if c.Node == s.Node.Self || c.Volatile && s.Members.IsGone(c.Node) {
 		return ""
 	}
@@ -334,11 +334,18 @@ func (s *Sessions) takeEnded() func(time.Time) {
 				s.Node.Registry.Get(key) == nil && !s.Migrator.Left(name) {
 				waits := s.Node.Registry.Lifecycle.NotifyWhenReported(key) || s.Wills.Holds(name)
 				if !waits {
-					s.Table.Delete(!e.Volatile, table.Session, name, s.following(e.Stamp))
+					s.Table.Delete(!e.Volatile || s.wasPersistent(name, e), table.Session, name, s.following(e.Stamp))
 				}
 			}
 		}
 	}
+}
+
+// wasPersistent reports whether an earlier owner still has a durable record of a session that has become volatile. A volatile deletion
+// would only shadow that. Called with the table's lock held.
+func (s *Sessions) wasPersistent(name string, own gossip.Entry) bool {
+	stored := s.Table.GetDurable(table.Session, name)
+	return stored.Present && table.OwnershipOf(stored).Generation == table.OwnershipOf(own).Generation
 }
 
 // following returns the stamp for a record that renews or deletes an ownership record of this node. It does not beat

@@ -92,9 +92,9 @@ func (s *Sessions) reconcile() {
 			switch c := s.Table.Ownership(name); {
 			case c.Node == s.Node.Self || !s.Migrator.Stays(name):
 			case c.Node != 0 && (!c.Volatile || s.Members.Peer(c.Node).Up()):
-				s.Migrator.Abandon(name, table.Facts{})
+				s.Migrator.Abandon(name, table.Ownership{})
 			case s.wasFenced(name, c):
-				s.Migrator.Abandon(name, table.OwnershipOf(s.Table.Of(s.Node.Self, table.Session, name)).Facts)
+				s.Migrator.Abandon(name, table.Ownership{Facts: table.OwnershipOf(s.Table.Of(s.Node.Self, table.Session, name)).Facts})
 			default:
 				stamp := s.Table.Stamp(c.Stamp.Epoch + 1)
 				f := table.Facts{Generation: stamp.Clock, User: users[i]}

@@ -65,6 +65,7 @@ type due struct {
 
 	// Of a will that is held:
 	record     string
+	grantBytes int // of info
 	memory     *ledger.Hold
 	ticket     *mqtt.Ticket // of the batch that writes the record
 	superseded bool         // guarded by the table's lock
@@ -107,7 +108,7 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 	}
 	pending := &due{key: will.Message.Publisher, info: info, will: will, at: time.Now()}
 	if info != nil {
-		pending.key = info.Key
+		pending.key, pending.grantBytes = info.Key, info.Grants().Bytes()
 	}
 	pending.name = format.SessionName(pending.key)
 	w.table.Lock()
