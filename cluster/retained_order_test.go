@@ -361,6 +361,29 @@ func TestPartition_CleanSessionEndsNoPersistentOne(t *testing.T) {
 	}
 }
 
+// TestPartition_EndedSessionIsNotShadowed: the earlier owner of a session fails before it has withdrawn its record. A clean start has
+// ended the session with its consent, so the next one does not wait for that node.
+func TestPartition_EndedSessionIsNotShadowed(t *testing.T) {
+	for _, takenOver := range []bool{false, true} {
+		for delay := time.Duration(0); delay < 100*time.Millisecond; delay += 10 * time.Millisecond {
+			scenario.ThreeNodes(t, fmt.Sprint(takenOver, delay), clustertest.Options{Latency: 10 * time.Millisecond}, func(t *testing.T, x *clustertest.Nodes) {
+				scenario.ExpectNewSession(t, x.Node(1)).Close()
+				scenario.Sleep(time.Second)
+				c := scenario.SendConnect(t, x.Node(2), scenario.CleanStart)
+				scenario.Sleep(delay + 5*time.Millisecond)
+				x.Node(1).Kill()
+				scenario.Sleep(5 * time.Second)
+				if takenOver {
+					c = scenario.Reconnect(t, x.Node(3), scenario.CleanStart)
+				}
+				c.Close()
+				scenario.Sleep(time.Second)
+				scenario.ExpectNewSession(t, x.Node(3))
+			})
+		}
+	}
+}
+
 // TestLater_Restore: an old backup of one node neither resets nor revives retained messages, and does not take a
 // connected client's session.
 func TestLater_Restore(t *testing.T) {

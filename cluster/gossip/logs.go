@@ -91,6 +91,12 @@ func (t *Table) Delete(durable bool, k Kind, key string, stamp Stamp) bool {
 	return t.write(durable, Record{Kind: k, Op: Delete, Key: key, Stamp: stamp})
 }
 
+// DeleteSuperseded writes a durable deletion of a shared key that has a greater stamp in a volatile log. It changes only GetDurable.
+func (t *Table) DeleteSuperseded(k Kind, key string, stamp Stamp) {
+	l := Log{t.c.Self, true}
+	t.change(l, k, key, func() { t.add(l, Record{Kind: k, Op: Delete, Key: key, Stamp: stamp}) })
+}
+
 // Recover writes a Lost record of a shared key again, with its original stamp. If that record is a withdrawal or has
 // been superseded, Recover withdraws what an earlier incarnation has left of the key.
 func (t *Table) Recover(lost *Change) {

@@ -49,7 +49,8 @@ func (f *folder) init() {
 func (f *folder) charge(mountpoint, key string, sign int) {
 	n := sign * (foldOverhead + 3*len(key))
 	f.total += n
-	if f.bytes[mountpoint] += n; f.bytes[mountpoint] == 0 {
+	f.bytes[mountpoint] += n
+	if f.bytes[mountpoint] == 0 {
 		delete(f.bytes, mountpoint)
 	}
 }

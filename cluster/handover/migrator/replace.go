@@ -91,7 +91,8 @@ func (m *Migrator) watch(changes []gossip.Change) {
 		}
 		if change.Before.Present && change.Before.Node == m.node.Self && change.Now.Stamp.Node != 0 && change.Now.Node != m.node.Self {
 			own := table.OwnershipOf(change.Before)
-			if own.Volatile = !change.Before.Durable; !m.renew(change.Key, own) {
+			own.Volatile = !change.Before.Durable
+			if !m.renew(change.Key, own) {
 				m.Abandon(change.Key, own)
 			}
 		}

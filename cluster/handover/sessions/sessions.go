@@ -334,18 +334,11 @@ func (s *Sessions) takeEnded() func(time.Time) {
 				s.Node.Registry.Get(key) == nil && !s.Migrator.Left(name) {
 				waits := s.Node.Registry.Lifecycle.NotifyWhenReported(key) || s.Wills.Holds(name)
 				if !waits {
-					s.Table.Delete(!e.Volatile || s.wasPersistent(name, e), table.Session, name, s.following(e.Stamp))
+					s.Table.Delete(!e.Volatile, table.Session, name, s.following(e.Stamp))
 				}
 			}
 		}
 	}
-}
-
-// wasPersistent reports whether an earlier owner still has a durable record of a session that has become volatile. A volatile deletion
-// would only shadow that. Called with the table's lock held.
-func (s *Sessions) wasPersistent(name string, own gossip.Entry) bool {
-	stored := s.Table.GetDurable(table.Session, name)
-	return stored.Present && table.OwnershipOf(stored).Generation == table.OwnershipOf(own).Generation
 }
 
 // following returns the stamp for a record that renews or deletes an ownership record of this node. It does not beat

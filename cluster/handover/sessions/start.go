@@ -127,6 +127,9 @@ func (s *Sessions) wasFenced(name string, c table.Ownership) bool {
 func (s *Sessions) watch(changes []gossip.Change) {
 	for i := range changes {
 		change := &changes[i]
+		if change.Kind == table.Session && change.Before.Present && change.Before.Node == s.Node.Self && !change.Before.Durable {
+			s.deleteFormerRecord(change)
+		}
 		if change.Kind == table.Session && !change.Lost && change.Before.Present && change.Before.Node == s.Node.Self && change.Now.Stamp.Node == 0 &&
 			s.Migrator.Owns(change.Key) {
 			s.Table.Put(true, table.Session, change.Key, s.following(change.Before.Stamp), change.Before.Value)
@@ -143,6 +146,16 @@ func (s *Sessions) watch(changes []gossip.Change) {
 		} else {
 			s.Table.Delete(true, table.Session, change.Key, stamp)
 		}
+		s.Node.Wake()
+	}
+}
+
+// deleteFormerRecord is called when a volatile record of this node is replaced. If the session was persistent once and has ended, it deletes
+// the record that an unreachable earlier owner could not withdraw, which would otherwise count as shadowed.
+func (s *Sessions) deleteFormerRecord(change *gossip.Change) {
+	stored := table.OwnershipOf(s.Table.GetDurable(table.Session, change.Key))
+	if s.Table.Shadowed(change.Key, stored) && stored.Generation == table.OwnershipOf(change.Before).Generation {
+		s.Table.DeleteSuperseded(table.Session, change.Key, s.following(stored.Stamp))
 		s.Node.Wake()
 	}
 }
