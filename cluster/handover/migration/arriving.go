@@ -149,12 +149,12 @@ func (m *Machine) own(s *session) {
 	previous := Former{a.From, a.ID}
 	s.Record = Record{ID: a.ID, Paths: Paths{}, Loop: s.loop()}
 	for n, p := range m.withMembers(a.Paths) {
-		s.Paths[n] = Path{By: cmp.Or(p.By, previous)}
+		s.Paths[n] = Path{By: cmp.Or(p.By, previous), Missed: p.Missed}
 	}
 	again := func(f Former) bool { return f.Node == a.From || f.Node == m.self }
 	s.Former = append(slices.DeleteFunc(slices.Clone(a.Former), again), previous)
 	s.stage, s.reported = asking, 0
-	s.prune(m.gone)
+	s.prune(m.forwardsNothing)
 	m.save(s, Own)
 	m.do(s, Admit)
 	m.send(s, s.Loop, Message{Type: Return, ID: s.ID})

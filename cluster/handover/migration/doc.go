@@ -95,7 +95,7 @@
 //	                                that learns of the new session calls Abandon. See package recovery
 //	owner never comes back          Absent when it is no member any longer: package ownership names another owner, or the
 //	                                client begins a new session
-//	earlier owner never comes back  when it is no member any longer, messages on their way there are lost with it
+//	earlier owner never comes back  when it is no member any longer, the members recover what they had queued for it (Path.Missed)
 //
 // Spec: MQTT 5.0 §3.1.4 (takeover), §4.3 (delivery), §4.6 (order).
 //

@@ -60,19 +60,26 @@ func ParseMessage(b []byte) (*Message, error) {
 	return &x.Message, nil
 }
 
+// appendPaths appends an entry for each path, and a second one for Path.Missed if that is set.
 func appendPaths(b []byte, p Paths) []byte {
-	b = wire.AppendUvarints(b, uint64(len(p)))
+	var entries []uint64
 	for _, n := range slices.Sorted(maps.Keys(p)) {
-		b = wire.AppendUvarints(b, uint64(n), uint64(p[n].By.Node), p[n].By.ID, p[n].Line)
+		entries = append(entries, uint64(n), uint64(p[n].By.Node), p[n].By.ID, p[n].Line)
+		if p[n].Missed != 0 {
+			entries = append(entries, uint64(n), 0, 0, p[n].Missed)
+		}
 	}
-	return b
+	return wire.AppendUvarints(wire.AppendUvarints(b, uint64(len(entries)/4)), entries...)
 }
 
 func readPaths(d *wire.Reader) Paths {
 	p := Paths{}
 	for count := d.Uvarint(); count > 0 && !d.Bad; count-- {
-		n := Node(d.Uvarint())
-		p[n] = Path{Former{Node(d.Uvarint()), d.Uvarint()}, d.Uvarint()}
+		n, x := Node(d.Uvarint()), Path{By: Former{Node(d.Uvarint()), d.Uvarint()}, Line: d.Uvarint()}
+		if first, is := p[n]; is {
+			x = Path{first.By, first.Line, x.Line}
+		}
+		p[n] = x
 	}
 	return p
 }

@@ -9,7 +9,7 @@ import (
 
 // TestEncode: records and messages are read as they were written. Without their end they are refused.
 func TestEncode(t *testing.T) {
-	paths := Paths{3: {By: Former{1, 8}, Line: 300}, 9: {By: Former{2, 1 << 50}}}
+	paths := Paths{3: {By: Former{1, 8}, Line: 300}, 9: {By: Former{2, 1 << 50}, Missed: allMissed}}
 	for _, want := range []Record{
 		{ID: 7, Next: 2, Paths: Paths{}, Onward: []Node{3, 9}},
 		{ID: 1 << 60, Loop: 1, Paths: paths, Former: []Former{{1, 7}, {1 << 40, 9}}},

@@ -22,7 +22,7 @@ func (m *Machine) Receive(from Node, x *Message) []Effect {
 			s.waiting = request{}
 		}
 	case Announce:
-		m.sendMark(s, from, x.Node, Message{ID: x.ID, Run: x.Run, Member: m.self})
+		m.sendMark(s, from, x.Node, Message{ID: x.ID, Run: x.Run, Member: m.self, Recover: x.Recover})
 	case Mark, Return:
 		switch {
 		case s.Next != 0:

@@ -12,6 +12,7 @@ type Machine struct {
 	run      uint64 // identifies this incarnation
 	lastID   uint64
 	members  []Node
+	removing []Node // those of members that are being removed
 	sessions map[string]*session
 }
 
@@ -100,6 +101,7 @@ func (m *Machine) each(f func(s *session)) (out []Effect) {
 func (m *Machine) Members(nodes []Node) []Effect {
 	joined := slices.ContainsFunc(nodes, m.gone)
 	m.members = slices.Clone(nodes)
+	m.removing = slices.DeleteFunc(m.removing, m.gone)
 	return m.each(func(s *session) {
 		if joined && s.leaving.from != 0 { // the next owner may not know the new member, see Payload.Revision
 			m.restart(s, s.leaving)
@@ -109,7 +111,7 @@ func (m *Machine) Members(nodes []Node) []Effect {
 			m.forget(s)
 		}
 		if s.Former != nil {
-			s.prune(m.gone)
+			s.prune(m.forwardsNothing)
 			m.finish(s)
 		}
 		if a := s.Arrival; a != nil && m.gone(a.From) {
@@ -121,6 +123,24 @@ func (m *Machine) Members(nodes []Node) []Effect {
 }
 
 func (m *Machine) gone(n Node) bool { return !slices.Contains(m.members, n) }
+
+// Removing says that a node is no member any longer, although Members still has it and messages are still queued for it.
+// Those that came by way of it count directly from now on.
+func (m *Machine) Removing(n Node) []Effect {
+	m.removing = append(m.removing, n)
+	if m.members == nil { // the first call of Members does the rest
+		return nil
+	}
+	return m.each(func(s *session) {
+		if slices.ContainsFunc(s.Former, func(f Former) bool { return f.Node == n }) {
+			s.prune(m.forwardsNothing)
+			m.finish(s)
+			m.announceAll(s)
+		}
+	})
+}
+
+func (m *Machine) forwardsNothing(n Node) bool { return m.gone(n) || slices.Contains(m.removing, n) }
 
 // Linked says that a link has opened.
 func (m *Machine) Linked(n Node) []Effect {
@@ -202,8 +222,12 @@ func (m *Machine) Take(client string, c *Delivery) (to Node) {
 		}
 		return 0
 	}
+	if direct {
+		s.limitMissed(c)
+	}
 	s.seen[c.Origin] = max(s.seen[c.Origin], c.Number)
 	by := s.Paths.by(c.Origin, c.Number)
+	missed := !direct && c.By == Recovered(c.By.Node) && (c.By.Node == by.Node || c.Number < s.Paths[c.Origin].Missed)
 	switch {
 	case s.Next != 0:
 		if c.Number != 0 && s.Onward != nil && !slices.Contains(s.Onward, c.Origin) {
@@ -215,7 +239,7 @@ func (m *Machine) Take(client string, c *Delivery) (to Node) {
 		if !direct || c.By.Node == m.self || c.Number == 0 {
 			return s.Next
 		}
-	case m.owns(s) && (c.Number == 0 || c.By == by || direct && by.Node == m.self):
+	case m.owns(s) && (c.Number == 0 || c.By == by || missed || direct && by.Node == m.self):
 		return m.self
 	case s.Arrival != nil && c.Number == 0: // it was on its way when the session had left
 		return s.Arrival.From

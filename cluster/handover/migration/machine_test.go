@@ -126,12 +126,21 @@ func TestMembers_OwnerGone(t *testing.T) {
 	}
 }
 
-// TestMembers_FormerGone: what was on its way to an earlier owner that has left the cluster is not waited for.
+// TestMembers_FormerGone: an earlier owner that has left the cluster is not waited for, but what members recover is.
 func TestMembers_FormerGone(t *testing.T) {
 	r := Record{ID: 9, Paths: Paths{2: {By: Former{1, 7}}}, Former: []Former{{1, 7}}, Loop: 1}
 	m := start(2, true, r)
 	m.Members([]Node{2, 3})
-	got := m.Receive(2, &Message{Type: Mark, Client: "c", ID: 9, Run: 100, Member: 2, Number: 5})
+	mark := &Message{Type: Mark, Client: "c", ID: 9, Run: 100, Member: 2, Number: 5}
+	m.Receive(2, mark) // from before the removal
+	m.Take("c", &Delivery{Origin: 2, Number: 5})
+	for number, want := range map[uint64]Node{4: 2, 5: 0} {
+		if to := m.Take("c", &Delivery{2, number, Recovered(1)}); to != want {
+			t.Errorf("recovered message %d: got node %d, want %d", number, to, want)
+		}
+	}
+	mark.Recover = true
+	got := m.Receive(2, mark)
 	if e := find(got, Save, 0); e == nil || !e.Record.Idle() {
 		t.Errorf("the owner: got %+v, want an idle record", got)
 	}

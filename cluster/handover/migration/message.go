@@ -34,6 +34,8 @@ type Message struct {
 	Except []Node `cbor:"10,keyasint,omitempty"`
 	// Ended says in a Fetched that the session has ended.
 	Ended bool `cbor:"12,keyasint,omitempty"`
+	// Recover says, in Announce and its Mark, that the Mark follows the member's recovered messages, see Path.Missed.
+	Recover bool `cbor:"13,keyasint,omitempty"`
 	// Body is opaque to the state machine. Between nodes it is a Payload.
 	Body any `cbor:"-"`
 }
@@ -114,6 +116,9 @@ type Delivery struct {
 	// By is the earlier owner that the delivery was sent to, or zero if it has come directly.
 	By Former
 }
+
+// Recovered returns Delivery.By for a message that a member had queued for an earlier owner when that was removed.
+func Recovered(removed Node) Former { return Former{Node: removed} }
 
 // Former is an earlier owner, and the migration by which the session has left it.
 type Former struct {

@@ -14,7 +14,12 @@ type Path struct {
 	By Former `cbor:"1,keyasint,omitempty"`
 	// Line, if not 0, is the number of the last message that counts by way of By. Some of these are still to come.
 	Line uint64 `cbor:"2,keyasint,omitempty"`
+	// Missed, if not 0, says that an earlier owner on the path was removed. The member recovers the messages that it had queued
+	// for that node, and those below this number count. It is allMissed until a direct delivery has counted.
+	Missed uint64 `cbor:"3,keyasint,omitempty"`
 }
+
+const allMissed = math.MaxUint64
 
 // Paths has the members that have not switched yet.
 type Paths map[Node]Path
@@ -50,9 +55,9 @@ func (m *Machine) announce(s *session, n Node) {
 	switch via := cmp.Or(p.By.Node, m.self); {
 	case !pending || !s.switches():
 	case m.gone(n):
-		m.sendMark(s, m.self, via, Message{ID: s.ID, Run: m.run, Member: n, Number: math.MaxUint64})
+		m.sendMark(s, m.self, via, Message{ID: s.ID, Run: m.run, Member: n, Number: math.MaxUint64, Recover: true})
 	default:
-		m.send(s, n, Message{Type: Announce, ID: s.ID, Run: m.run, Node: via})
+		m.send(s, n, Message{Type: Announce, ID: s.ID, Run: m.run, Node: via, Recover: p.Missed != 0})
 	}
 }
 
@@ -80,12 +85,12 @@ func (m *Machine) sendMark(s *session, owner, via Node, x Message) {
 // one has come on either, it counts by way of the earlier owner, and a second Mark completes the switch.
 func (m *Machine) mark(s *session, x *Message) {
 	p, pending := s.Paths[x.Member]
-	if !pending || !s.switches() || x.ID != s.ID || x.Run != m.run || x.Number < p.Line {
+	if !pending || !s.switches() || x.ID != s.ID || x.Run != m.run || x.Number < p.Line || p.Missed != 0 && !x.Recover {
 		return
 	}
 	if seen := s.seen[x.Member]; p.Line == 0 && seen > x.Number && p.By.Node != 0 && p.By.Node != m.self {
 		reserved := s.overtaken()
-		s.Paths[x.Member] = Path{p.By, seen}
+		s.Paths[x.Member] = Path{By: p.By, Line: seen}
 		m.save(s, Switch).Reserve = !reserved
 		m.announce(s, x.Member)
 		return
@@ -148,7 +153,7 @@ func (m *Machine) Detour(client string) Node {
 	return 0
 }
 
-// prune removes earlier owners that have left the cluster. Messages that were on their way there do not come.
+// prune removes earlier owners that have left the cluster. What they had received does not come.
 func (r *Record) prune(gone func(n Node) bool) {
 	all := len(r.Former)
 	r.Former = slices.DeleteFunc(r.Former, func(f Former) bool { return gone(f.Node) })
@@ -157,8 +162,19 @@ func (r *Record) prune(gone func(n Node) bool) {
 	}
 	r.Loop = 0
 	for n, p := range r.Paths {
-		if gone(p.By.Node) {
-			r.Paths[n] = Path{}
+		switch {
+		case p.By.Node == 0 || !gone(p.By.Node):
+		case p.Line != 0:
+			r.Paths[n] = Path{Missed: p.Line + 1}
+		default:
+			r.Paths[n] = Path{Missed: allMissed}
 		}
+	}
+}
+
+// limitMissed is called for a direct delivery, before seen has it. The first one that counts ends the messages that the session has missed.
+func (s *session) limitMissed(c *Delivery) {
+	if p := s.Paths[c.Origin]; p.Missed == allMissed && p.By.Node == 0 && c.Number != 0 {
+		s.Paths[c.Origin] = Path{Missed: max(s.seen[c.Origin]+1, c.Number)}
 	}
 }

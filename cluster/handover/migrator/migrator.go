@@ -28,6 +28,8 @@ type Migrator struct {
 	FlushWills func(client string)
 	// RoutesStale is routes.Remote.Stale. Set before Start.
 	RoutesStale func() bool
+	// RemovalPending is recovery.Recovery.RemovalPending. Set before Start.
+	RemovalPending func() bool
 
 	// Drain takes the subscriptions of a session of an earlier generation that is here, or was. It calls withdraw
 	// when they are in the store and the routing table, to remove their previous subscriber. Of a session that was
@@ -180,6 +182,14 @@ func (m *Migrator) applyEffects(client string, effects []migration.Effect) {
 func (m *Migrator) Members(nodes []membership.Node) {
 	m.event("", func(machine *migration.Machine) []migration.Effect { return machine.Members(nodes) })
 }
+
+// Removing is migration.Machine.Removing.
+func (m *Migrator) Removing(n membership.Node) {
+	m.event("", func(machine *migration.Machine) []migration.Effect { return machine.Removing(n) })
+}
+
+// Revision returns that of the last SetRevision.
+func (m *Migrator) Revision() int64 { return m.revision.Load() }
 
 // SetRevision is called with the revision of the membership, after Members has been called for it.
 func (m *Migrator) SetRevision(revision int64) { m.revision.Store(revision) }
@@ -343,7 +353,7 @@ func (m *Migrator) Receive(from membership.Node, frame []byte) error {
 		return err
 	}
 	marks, revision := table.Marks(msg.Payload().Marks), msg.Payload().Revision
-	if msg.Type == migration.Announce && (msg.Node == m.node.Self || m.members.Peer(msg.Node) != nil) {
+	if msg.Type == migration.Announce && !msg.Recover && (msg.Node == m.node.Self || m.members.Peer(msg.Node) != nil) {
 		revision = 0 // the Mark can be sent
 	}
 	if len(marks) == 0 && m.revision.Load() >= revision {

@@ -348,6 +348,9 @@ func (w *worker) send(st *step) {
 	case msg.Type == migration.Announce && st.To != m.node.Self:
 		m.table.Publish()
 		p.Marks, p.Volatile, p.Revision = m.table.Marks(m.node.Self), m.table.VolatileMark(), m.revision.Load()
+		if msg.Recover { // SetRevision may be yet to come
+			p.Revision = m.node.Directory.View().Revision
+		}
 	}
 	if st.To == m.node.Self {
 		m.message(st.To, msg)
@@ -367,6 +370,11 @@ func (m *Migrator) sendDurably(to membership.Node, msg *migration.Message, b *st
 
 // sendMark sends a Mark when the new owner and the earlier one have acknowledged all messages that were routed before.
 func (m *Migrator) sendMark(owner, earlier membership.Node, msg *migration.Message) {
+	for msg.Recover && m.RemovalPending() {
+		if !m.node.Sleep(m.node.Context, retryFetch) {
+			return
+		}
+	}
 	msg.Number = max(msg.Number, m.node.Line()) // it is set for a member that has left
 	after := func(n membership.Node, f func()) {
 		if p := m.members.Peer(n); p != nil {

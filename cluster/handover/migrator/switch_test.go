@@ -2,6 +2,7 @@ package migrator_test
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -154,4 +155,64 @@ func TestSwitch_OldOwnerCutOff(t *testing.T) {
 		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)))
 		scenario.ExpectAtRest(t, x, 4)
 	})
+}
+
+// TestSwitch_OldOwnerRemoved: the members still have what they had queued for an old owner that has failed. The client gets each
+// message once, whether or not its member had switched.
+func TestSwitch_OldOwnerRemoved(t *testing.T) {
+	f := func(name string, before, after func(*testing.T, *clustertest.Nodes)) {
+		t.Run(name, func(t *testing.T) {
+			scenario.FourNodes(t, func(t *testing.T, x *clustertest.Nodes, _ *scenario.Trap) {
+				scenario.ConnectPair(x, 1, 3)
+				scenario.CutLink(x, 1, 3) // node 3 does not switch, and node 4 does
+				scenario.ExpectResumed(t, x.Node(2)).Close()
+				scenario.Sleep(5 * time.Second)
+				x.Node(1).Kill()
+				var want []string
+				publish := func() {
+					for _, n := range []int{3, 4} {
+						want = append(want, strconv.Itoa(len(want)))
+						scenario.PublishEach(t, scenario.Publisher(x, n), want[len(want)-1])
+					}
+				}
+				publish()
+				publish()
+				before(t, x)
+				if err := x.Node(4).TakeOut(x.Node(1), "--yes"); err != nil {
+					t.Fatal(err)
+				}
+				for range 3 {
+					publish()
+					scenario.Sleep(2 * time.Second)
+				}
+				after(t, x)
+				scenario.Sleep(time.Minute)
+				publish()
+				scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)), want...)
+				scenario.ExpectAtRest(t, x, 4)
+			})
+		})
+	}
+	nothing := func(*testing.T, *clustertest.Nodes) {}
+	restart := func(n int) func(*testing.T, *clustertest.Nodes) {
+		return func(_ *testing.T, x *clustertest.Nodes) {
+			x.Node(n).Kill()
+			x.Node(n).Start()
+			scenario.Sleep(15 * time.Second)
+		}
+	}
+	moveTo := func(n int) func(*testing.T, *clustertest.Nodes) {
+		return func(t *testing.T, x *clustertest.Nodes) {
+			scenario.ExpectResumed(t, x.Node(n)).Close()
+		}
+	}
+	f("plain", nothing, nothing)
+	f("the owner restarts", restart(2), nothing)
+	f("the member restarts", restart(3), nothing)
+	f("the session moves on", moveTo(4), nothing)
+	f("the session moves to the member", moveTo(3), nothing)
+	f("the owner is down", func(_ *testing.T, x *clustertest.Nodes) { x.Node(2).Kill() },
+		func(_ *testing.T, x *clustertest.Nodes) { x.Node(2).Start() })
+	f("the owner learns late", func(_ *testing.T, x *clustertest.Nodes) { x.Node(2).Blind(true) },
+		func(_ *testing.T, x *clustertest.Nodes) { x.Node(2).Blind(false) })
 }

@@ -30,7 +30,8 @@
 // The sessions of a removed node end with its records. It may come back with them as a new member, after a repair, a
 // restore or lunemq rejoin. So each member divides its handoff queue for that node among the sessions (removed.go), and
 // keeps the messages until a session has an owner again, for cluster.forget_after at most. A member that leaves meanwhile
-// passes these orphans to another one (orphans.go).
+// passes these orphans to another one (orphans.go). Messages for a session that had migrated from the removed node go to its owner,
+// which takes those that it has missed (migration.Path.Missed).
 //
 // Read first: recovery.go.
 package recovery

@@ -24,6 +24,7 @@ type lineAnswer struct {
 	Learner  bool        `cbor:"3,keyasint,omitempty"` // it counts in no quorum yet
 	Revision int64       `cbor:"4,keyasint,omitempty"` // of its members
 	Leaving  bool        `cbor:"5,keyasint,omitempty"` // it is leaving the cluster
+	Applied  int64       `cbor:"6,keyasint,omitempty"` // the revision that its migrations follow
 }
 
 // forkRequest is the request of call.Fork.

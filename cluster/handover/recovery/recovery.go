@@ -57,7 +57,7 @@ func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls, m
 		drains: map[*drain]struct{}{}, flushing: map[membership.Node]bool{}, passing: make(chan struct{}, 1)}
 	learner, err := store.ReadRecord(n.Store, format.Learner)
 	r.learner.Store(learner != nil || err != nil) // a second promotion does no harm
-	migrator.Drain = r.addDrain
+	migrator.Drain, migrator.RemovalPending = r.addDrain, r.RemovalPending
 	calls.Handle(call.Reach, r.serveReach)
 	calls.Handle(call.Line, r.serveLine)
 	calls.Handle(call.Fork, r.serveFork)
@@ -199,7 +199,7 @@ func (r *Recovery) serveLine(ctx context.Context, from membership.Node, request 
 		}
 	}
 	_, err := w.Write(wire.Marshal(lineAnswer{Learner: r.learner.Load(), Marks: r.table.Marks(r.nodes()...), Line: r.node.Line(),
-		Revision: r.node.Directory.View().Revision, Leaving: r.members.Leaving()}))
+		Revision: r.node.Directory.View().Revision, Applied: r.migrator.Revision(), Leaving: r.members.Leaving()}))
 	if p := r.members.Peer(from); q.Flush && p != nil && err == nil {
 		done := make(chan struct{})
 		p.After(func() { close(done) })

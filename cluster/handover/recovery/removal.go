@@ -16,14 +16,15 @@ import (
 
 // removal is a peer that is no member any longer.
 type removal struct {
-	waits bool // awaitSuccessors runs
+	waits bool // awaitSuccessors or awaitOwners runs
 	// lines has a number for each node that has joined meanwhile. This node's messages above it were routed there, too.
 	lines map[membership.Node]uint64
 
 	// Set by Removing:
-	subs    *subtrie.Trie[string] // of its sessions, by name
-	groups  map[group][]string    // the members among its sessions
-	records []string              // the names of its pages in the store
+	subs     *subtrie.Trie[string] // of its sessions, by name
+	groups   map[group][]string    // the members among its sessions
+	migrated map[string]bool       // the sessions in subs for which it only forwarded messages
+	records  []string              // the names of its pages in the store
 }
 
 type group struct {
@@ -36,6 +37,7 @@ type group struct {
 type removalPage struct {
 	Subscriptions map[string][]byte          `cbor:"1,keyasint,omitempty"` // keys and values of table.Subscription
 	Lines         map[membership.Node]uint64 `cbor:"2,keyasint,omitempty"`
+	Migrated      map[string]bool            `cbor:"3,keyasint,omitempty"`
 }
 
 // subscriptionsPerPage bounds the size of a removalPage.
@@ -45,6 +47,7 @@ const subscriptionsPerPage = 1000
 func (x *removal) add(record string, page removalPage) {
 	x.records = append(x.records, record)
 	maps.Copy(x.lines, page.Lines)
+	maps.Copy(x.migrated, page.Migrated)
 	for key, value := range page.Subscriptions {
 		name, sub, ok := parseSubscription(gossip.Record{Key: key, Value: value})
 		if mountpoint := format.ParseSession(name).Mountpoint; ok && sub.ShareName == "" {
@@ -57,9 +60,10 @@ func (x *removal) add(record string, page removalPage) {
 }
 
 // saveRemoval completes the removal of a node with the pages of earlier incarnations, and with subs, which it submits to the store.
-func (r *Recovery) saveRemoval(n membership.Node, subs []gossip.Record) {
+// stayed has the sessions among them that have not migrated.
+func (r *Recovery) saveRemoval(n membership.Node, subs []gossip.Record, stayed map[string]bool) {
 	x, prefix := r.removed[n], format.NodeName(format.Removal, n)
-	x.subs, x.groups = subtrie.New[string](), map[group][]string{}
+	x.subs, x.groups, x.migrated = subtrie.New[string](), map[group][]string{}, map[string]bool{}
 	if err := r.node.EachRecord(prefix, func(name string, value []byte) error {
 		var page removalPage
 		err := wire.Unmarshal(value, &page)
@@ -69,9 +73,12 @@ func (r *Recovery) saveRemoval(n membership.Node, subs []gossip.Record) {
 		r.node.Log.Error("cluster: cannot read the subscriptions of a removed node; messages that wait for it may be dropped", "err", err)
 	}
 	for part := range slices.Chunk(subs, subscriptionsPerPage) {
-		name, page := fmt.Sprint(prefix, len(x.records)), removalPage{map[string][]byte{}, x.lines}
+		name, page := fmt.Sprint(prefix, len(x.records)), removalPage{map[string][]byte{}, x.lines, map[string]bool{}}
 		for _, s := range part {
 			page.Subscriptions[s.Key] = s.Value
+			if session, _, _ := parseSubscription(s); !stayed[session] {
+				page.Migrated[session] = true
+			}
 		}
 		x.add(name, page)
 		var b store.Batch

@@ -63,10 +63,53 @@ func (r *Recovery) Leaving(n membership.Node) bool {
 		x.waits = r.table.Get(table.Session, rec.Key).Node == n
 		return !x.waits
 	})
-	if x.waits {
-		r.node.Go(func() { r.awaitSuccessors(x) })
+	owned, forwarded := x.waits, false
+	r.table.Each(gossip.Log{Node: n, Durable: true}, table.Subscription, 0, func(rec gossip.Record) bool {
+		name, _, ok := parseSubscription(rec)
+		forwarded = ok && r.ownedElsewhere(name, n)
+		return !forwarded
+	})
+	x.waits = owned || forwarded
+	if !x.waits {
+		return false
 	}
-	return x.waits
+	r.migrator.Removing(n)
+	r.node.Go(func() {
+		if owned {
+			r.awaitSuccessors(x)
+		}
+		if forwarded {
+			r.awaitOwners()
+		}
+		r.table.Lock()
+		defer r.table.Unlock()
+		x.waits = r.node.Stopped() // the next incarnation completes the removal
+		r.node.Wake()
+	})
+	return true
+}
+
+// ownedElsewhere reports whether a session has another owner than n. Called with the table's lock held.
+func (r *Recovery) ownedElsewhere(name string, n membership.Node) bool {
+	owner := r.table.Ownership(name).Node
+	return owner != 0 && owner != n
+}
+
+// awaitOwners waits until the linked members know of a removal. Until then, a session that has migrated from the removed node may count
+// only the messages that are queued for that node.
+func (r *Recovery) awaitOwners() {
+	revision := r.node.Directory.View().Revision
+	call.Each(r.members.Reachable(), func(n membership.Node) error {
+		var a lineAnswer
+		for {
+			ctx, cancel := context.WithTimeout(r.node.Context, r.Step())
+			err := r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{}), func(part []byte) error { return wire.Unmarshal(part, &a) })
+			cancel()
+			if a.Applied >= revision || !r.members.Linked(n) || !r.node.Sleep(r.node.Context, r.Step()) {
+				return err
+			}
+		}
+	})
 }
 
 // awaitSuccessors waits until the members that join at the time of a removal have claimed the sessions on their disks.
@@ -103,16 +146,12 @@ func (r *Recovery) awaitSuccessors(x *removal) {
 		}
 		return nil
 	})
-	r.table.Lock()
-	defer r.table.Unlock()
-	x.waits = r.node.Stopped() // the next incarnation completes the removal
-	r.node.Wake()
 }
 
 // Removing is members.Events.Removing. It keeps the subscriptions for which messages wait.
 func (r *Recovery) Removing(p *peer.Peer) {
 	log := gossip.Log{Node: p.ID, Durable: true}
-	stayed := map[string]bool{} // a session that has migrated gets its messages at its new node
+	stayed := map[string]bool{}
 	r.table.Each(log, table.Session, 0, func(x gossip.Record) bool {
 		value, now := format.Read(x.Value), r.table.Ownership(x.Key)
 		stayed[x.Key] = now.Node == p.ID || now.Node != 0 && now.Generation != table.ReadFacts(&value).Generation
@@ -120,12 +159,12 @@ func (r *Recovery) Removing(p *peer.Peer) {
 	})
 	var subs []gossip.Record
 	r.table.Each(log, table.Subscription, 0, func(x gossip.Record) bool {
-		if name, _, ok := parseSubscription(x); ok && stayed[name] {
+		if name, sub, ok := parseSubscription(x); ok && (stayed[name] || sub.ShareName == "" && r.ownedElsewhere(name, p.ID)) {
 			subs = append(subs, x)
 		}
 		return true
 	})
-	r.saveRemoval(p.ID, subs)
+	r.saveRemoval(p.ID, subs, stayed)
 }
 
 // RemovalPending reports whether this node still has the handoff queue for a node that is no member.
@@ -142,9 +181,10 @@ func (r *Recovery) RemovalPending() bool {
 // Removed is members.Events.Removed. It passes the messages in the handoff queue to the sessions that have a new owner,
 // and keeps those for the others as orphans.
 func (r *Recovery) Removed(p *peer.Peer) {
-	subs, groups, lines := r.removed[p.ID].subs, r.removed[p.ID].groups, r.removed[p.ID].lines
+	x := r.removed[p.ID]
+	subs, groups, lines, migrated := x.subs, x.groups, x.lines, x.migrated
 	var last store.Batch
-	for _, name := range r.removed[p.ID].records {
+	for _, name := range x.records {
 		last.DropRecord(name)
 	}
 	delete(r.removed, p.ID)
@@ -169,12 +209,13 @@ func (r *Recovery) Removed(p *peer.Peer) {
 				return
 			}
 			r.node.Metrics.DeliveriesHandedOver.Inc(1)
-			best := map[string]mqtt.QoS{}
-			for _, x := range found.Plain {
-				best[x.Subscriber] = max(best[x.Subscriber], min(m.QoS, x.Options.QoS))
-			}
-			for name, q := range best {
-				d := mqtt.Delivery{QoS: q}
+			for name, d := range deliveries(m, found.Plain) {
+				if migrated[name] {
+					if d.QoS > mqtt.AtMostOnce { // it has counted directly otherwise
+						r.migrator.Recover(name, p.ID, m, d, &b.Store)
+					}
+					continue
+				}
 				c := r.migrator.DeliveryOf(m, d)
 				line, joined := lines[r.table.Lookup(name).Node]
 				if (!joined || c.Number <= line) && !r.migrator.KeepOrphan(name, m, d, &b.Store) {
@@ -190,6 +231,19 @@ func (r *Recovery) Removed(p *peer.Peer) {
 			return false
 		})
 	})
+}
+
+// deliveries returns one delivery for each session among the matching subscriptions.
+//
+// Spec: MQTT 5.0 §3.8.3.1.
+func deliveries(m *mqtt.Message, matches []subtrie.Match[string]) map[string]mqtt.Delivery {
+	all := map[string]mqtt.Delivery{}
+	for _, x := range matches {
+		if d, o := all[x.Subscriber], x.Options; !o.NoLocal() || format.ParseSession(x.Subscriber) != m.Publisher {
+			all[x.Subscriber] = mqtt.Delivery{QoS: max(d.QoS, min(m.QoS, o.QoS)), Retain: d.Retain || m.Retain && o.RetainAsPublished()}
+		}
+	}
+	return all
 }
 
 // awaitGroups waits until a node that has just started has the routes of the members that run. Until then it would find no other
