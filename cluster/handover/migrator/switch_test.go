@@ -213,6 +213,15 @@ func TestSwitch_OldOwnerRemoved(t *testing.T) {
 	f("the session moves to the member", moveTo(3), nothing)
 	f("the owner is down", func(_ *testing.T, x *clustertest.Nodes) { x.Node(2).Kill() },
 		func(_ *testing.T, x *clustertest.Nodes) { x.Node(2).Start() })
+	f("the owner is cut off", func(_ *testing.T, x *clustertest.Nodes) {
+		x.Node(2).Blind(true)
+		scenario.CutLink(x, 2, 3)
+		scenario.Sleep(10 * time.Second)
+	}, func(_ *testing.T, x *clustertest.Nodes) {
+		x.Heal()
+		scenario.Sleep(10 * time.Second)
+		x.Node(2).Blind(false)
+	})
 	f("the owner learns late", func(_ *testing.T, x *clustertest.Nodes) { x.Node(2).Blind(true) },
 		func(_ *testing.T, x *clustertest.Nodes) { x.Node(2).Blind(false) })
 }

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -63,13 +64,14 @@ func (r *Recovery) Leaving(n membership.Node) bool {
 		x.waits = r.table.Get(table.Session, rec.Key).Node == n
 		return !x.waits
 	})
-	owned, forwarded := x.waits, false
+	owned, owners := x.waits, map[membership.Node]bool{}
 	r.table.Each(gossip.Log{Node: n, Durable: true}, table.Subscription, 0, func(rec gossip.Record) bool {
-		name, _, ok := parseSubscription(rec)
-		forwarded = ok && r.ownedElsewhere(name, n)
-		return !forwarded
+		if name, _, ok := parseSubscription(rec); ok && r.ownedElsewhere(name, n) {
+			owners[r.table.Ownership(name).Node] = true
+		}
+		return true
 	})
-	x.waits = owned || forwarded
+	x.waits = owned || len(owners) > 0
 	if !x.waits {
 		return false
 	}
@@ -78,8 +80,8 @@ func (r *Recovery) Leaving(n membership.Node) bool {
 		if owned {
 			r.awaitSuccessors(x)
 		}
-		if forwarded {
-			r.awaitOwners()
+		if len(owners) > 0 {
+			r.awaitOwners(owners)
 		}
 		r.table.Lock()
 		defer r.table.Unlock()
@@ -95,21 +97,34 @@ func (r *Recovery) ownedElsewhere(name string, n membership.Node) bool {
 	return owner != 0 && owner != n
 }
 
-// awaitOwners waits until the linked members know of a removal. Until then, a session that has migrated from the removed node may count
-// only the messages that are queued for that node.
-func (r *Recovery) awaitOwners() {
+// awaitOwners waits until the owners of the sessions that have migrated from a removed node know of the removal, and the linked members
+// to which these could move. Until then such a session may count only the messages that are queued for the removed node.
+func (r *Recovery) awaitOwners(owners map[membership.Node]bool) {
 	revision := r.node.Directory.View().Revision
-	call.Each(r.members.Reachable(), func(n membership.Node) error {
-		var a lineAnswer
+	call.Each(slices.Collect(maps.Keys(r.members.Peers())), func(n membership.Node) error {
+		slow := time.AfterFunc(removeWithin, func() {
+			r.node.Log.Warn("cluster: the messages for a removed node wait until another member knows of the removal", "member", r.node.NameOf(n),
+				"remedy", "start that member and restore its connections to this node and to etcd, or remove it too")
+		})
+		defer slow.Stop()
 		for {
-			ctx, cancel := context.WithTimeout(r.node.Context, r.Step())
-			err := r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{}), func(part []byte) error { return wire.Unmarshal(part, &a) })
-			cancel()
-			if a.Applied >= revision || !r.members.Linked(n) || !r.node.Sleep(r.node.Context, r.Step()) {
-				return err
+			_, member := r.node.Directory.View().Member(n)
+			if !member || !owners[n] && !r.members.Linked(n) || r.appliedAt(n) >= revision || !r.node.Sleep(r.node.Context, r.Step()) {
+				return nil
 			}
 		}
 	})
+}
+
+// appliedAt returns lineAnswer.Applied of a member, or 0 if it does not answer.
+func (r *Recovery) appliedAt(n membership.Node) int64 {
+	ctx, cancel := context.WithTimeout(r.node.Context, r.Step())
+	defer cancel()
+	var a lineAnswer
+	if r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{}), func(part []byte) error { return wire.Unmarshal(part, &a) }) != nil {
+		return 0
+	}
+	return a.Applied
 }
 
 // awaitSuccessors waits until the members that join at the time of a removal have claimed the sessions on their disks.
