@@ -151,13 +151,20 @@ func Twice(events []Event) (bad []Finding) {
 }
 
 // onlyRepeat reports whether a client may have got only the repeat of a repeated message: it had not subscribed at the
-// first PUBLISH, or that had QoS 1 and its node was killed.
+// first PUBLISH, its node may have refused that for lack of space, or it had QoS 1 and its node was killed.
 func (f *facts) onlyRepeat(client string, message int) bool {
 	sent := f.sent[message]
 	if since, is := f.subscribed[client]; !is || since > sent {
 		return true
 	}
 	first := f.events[sent]
+	for i, e := range slices.Backward(f.events[:f.lately[message]]) {
+		if e.Kind == NoSpace && e.Node == first.Node {
+			return true
+		} else if e.Kind == Healed && i < sent {
+			break
+		}
+	}
 	return first.QoS == mqtt.AtLeastOnce && slices.ContainsFunc(f.events[sent:f.lately[message]], func(e Event) bool {
 		return e.Kind == Killed && e.Node == first.Node
 	})
