@@ -146,15 +146,17 @@ func (c *tlsConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write sends p in as many records as needed.
+// Write sends p in as many records as needed. They share a system call, since the client chooses how small they are.
 func (c *tlsConn) Write(p []byte) (n int, err error) {
 	if c.size >= maxRecord {
 		return c.Conn.Write(p)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	defer c.below.more.Store(false)
 	for n < len(p) && err == nil {
 		var m int
+		c.below.more.Store(n+c.size < len(p))
 		m, err = c.Conn.Write(p[n:min(n+c.size, len(p))])
 		n += m
 	}

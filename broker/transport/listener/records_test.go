@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"crypto/tls"
 	"io"
+	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -58,6 +60,9 @@ func TestTLS_RecordSize(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := next(t, x.arrivals)
+	below := a.Conn.(*tlsConn).below
+	socket := &writeCounter{Conn: below.Conn}
+	below.Conn = socket
 	want := bytes.Repeat([]byte("0123456789"), 5000)
 	go func() {
 		_, _ = a.Write(want)
@@ -77,4 +82,17 @@ func TestTLS_RecordSize(t *testing.T) {
 	if !bytes.Equal(got, want) {
 		t.Errorf("got %d bytes, want %d", len(got), len(want))
 	}
+	if n := socket.writes.Load(); n != 2 {
+		t.Errorf("%d writes, want one for the records and one for close_notify", n)
+	}
+}
+
+type writeCounter struct {
+	net.Conn
+	writes atomic.Int32
+}
+
+func (c *writeCounter) Write(p []byte) (int, error) {
+	c.writes.Add(1)
+	return c.Conn.Write(p)
 }

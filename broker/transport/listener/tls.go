@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/transport/socket"
@@ -129,6 +130,9 @@ type handshakeConn struct {
 	retried  bool              // a HelloRetryRequest was sent
 
 	input input
+
+	more   atomic.Bool // tlsConn.Write has further records, so Write only collects them
+	output []byte      // those records; guarded by the lock that crypto/tls holds during Write
 }
 
 // helloRetry is in a ServerHello that asks the client to start again with another curve.
@@ -161,7 +165,17 @@ func (c *handshakeConn) Write(p []byte) (int, error) {
 		c.retried = bytes.Contains(p, helloRetry)
 		c.writes++
 	}
-	return c.Conn.Write(p)
+	more := c.more.Load()
+	if !more && c.output == nil {
+		return c.Conn.Write(p)
+	}
+	c.output = append(c.output, p...)
+	if more {
+		return len(p), nil
+	}
+	n, err := c.Conn.Write(c.output)
+	n, c.output = max(0, len(p)-(len(c.output)-n)), nil
+	return n, err
 }
 
 // Read returns the bytes in unread first.

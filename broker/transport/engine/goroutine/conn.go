@@ -2,6 +2,7 @@ package goroutine
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/transport/engine"
@@ -13,6 +14,7 @@ type conn struct {
 	server  *server
 	nc      engine.NetConn
 	handler engine.Handler // set by start, constant afterwards
+	grouped atomic.Bool    // the handler has had a group, see engine.Grouped
 
 	// Owned by the reader.
 	in      inbuf

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -230,4 +231,28 @@ func TestLimitLinger(t *testing.T) {
 	}
 	e.LimitLinger(time.Millisecond)
 	e.Close(nil)
+}
+
+type grouped struct {
+	*funcs
+	group sync.Mutex
+}
+
+func (g *grouped) Group() sync.Locker { return &g.group }
+
+func TestWrite_SmallBuffersInAGroup(t *testing.T) {
+	server, client := net.Pipe()
+	e, taken := New(Options{}), make(chan int, 1)
+	defer e.Close(nil)
+	defer client.Close()
+	e.Add(server, func(c engine.Conn) engine.Handler {
+		return &grouped{funcs: &funcs{receive: func(p []byte) (int, bool) {
+			taken <- c.Write(make([]byte, maxSpool))
+			return len(p), false
+		}}}
+	})
+	_, _ = client.Write([]byte("x"))
+	if n := <-taken; n != nextRead {
+		t.Errorf("the engine holds %d bytes for a client that does not read", n)
+	}
 }

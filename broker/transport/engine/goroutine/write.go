@@ -1,9 +1,16 @@
 package goroutine
 
-import "time"
+import (
+	"runtime"
+	"time"
+)
 
-// maxSpool is how many bytes Write takes before the writer has sent them.
-const maxSpool = 64 << 10
+// maxSpool is how many bytes Write takes before the writer has sent them. They can take two buffers of that size, which the handler
+// cannot measure, so a connection in a group has maxGroupSpool.
+const (
+	maxSpool      = 64 << 10
+	maxGroupSpool = nextRead
+)
 
 // writePiece is how many bytes a peer must accept within WriteTimeout.
 const writePiece = 16 << 10
@@ -15,7 +22,11 @@ func (c *conn) Write(p []byte) int {
 	if c.closing || len(p) == 0 {
 		return 0
 	}
-	n := min(len(p), maxSpool-len(c.spool)-c.sending)
+	limit := maxSpool
+	if c.grouped.Load() {
+		limit = maxGroupSpool
+	}
+	n := min(len(p), max(0, limit-len(c.spool)-c.sending))
 	if need := len(c.spool) + n; need > cap(c.spool) {
 		larger := append(c.server.pools.get(need), c.spool...)
 		c.server.pools.put(c.spool)
@@ -70,6 +81,9 @@ func (c *conn) writeSpool() {
 		case done:
 			return
 		case p == nil:
+			if c.grouped.Load() { // a writer may block, so it cannot hold the group's lock
+				runtime.Gosched()
+			}
 			c.handler.Writable(time.Now())
 			continue
 		}
