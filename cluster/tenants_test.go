@@ -195,6 +195,23 @@ func TestTenants_FanoutAtTheReceiver(t *testing.T) {
 	})
 }
 
+func TestTenants_UpgradeWithinFanout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, _ := twoTenants(t, "memory_limit=100MB")
+		const receivers = 30_000
+		var counts [3]int
+		for filter, n := range map[string]int{"wide": receivers, "narrow": 1} {
+			for range n {
+				x.Node(1).Router.Subscribe("acme", mqtt.Subscription{Filter: filter, QoS: mqtt.AtLeastOnce, UpgradeQoS: true}, &tally{counts: &counts}, false)
+			}
+		}
+		acme.pub.Send(&packet.Publish{Topic: "wide"}, &packet.Publish{Topic: "narrow"})
+		if scenario.Quiesce(); counts != [3]int{receivers, 1} {
+			t.Errorf("deliveries by QoS: %v", counts)
+		}
+	})
+}
+
 func TestTenants_OffersShareAGoroutine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, acme, _ := twoTenants(t)

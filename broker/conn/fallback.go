@@ -16,13 +16,7 @@ type Fallback interface {
 }
 
 // checkStorage checks that a message can be stored. fallback is true if the listener's Fallback must take it.
-func (in *reader) checkStorage(on executor, pub *publication) (fallback bool, err error) {
-	if on == worker { // the checks find the receivers
-		if a := in.conn.account(); a != nil {
-			a.Processors.Lock()
-			defer a.Processors.Unlock()
-		}
-	}
+func (in *reader) checkStorage(pub *publication) (fallback bool, err error) {
 	f, m := in.conn.listener.Fallback, pub.burst.Template
 	if f == nil || !f.Holds(m) {
 		err = in.conn.srv.Unstorable(pub.qos, func() bool { return in.storesPacketID(pub.slot) }, m, &in.batch)

@@ -340,16 +340,17 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 	batch := router.Batch{NoAck: qos == mqtt.AtMostOnce}
 	batch.SetPolicy(c.policy)
 	traced.Authorized(&batch.Store)
-	if err := c.srv.Unstorable(qos, func() bool { return false }, m, &batch); err != nil {
-		c.noteUnstored(m, err)
-		return 0, unstored(err)
-	}
-	if m.Retain && qos == mqtt.AtMostOnce {
-		c.warnUnretained(m)
-	}
-	c.srv.Pressure.AddReceived(m.Size())
 	committed := make(chan error, 1)
-	if err := whenCommitted(ctx, c.account(), func() {
+	var refused error
+	late := whenCommitted(ctx, c.account(), func() {
+		refused = c.srv.Unstorable(qos, func() bool { return false }, m, &batch) // after the wait, or all waiters would find the same room
+		if refused != nil {
+			return
+		}
+		if m.Retain && qos == mqtt.AtMostOnce {
+			c.warnUnretained(m)
+		}
+		c.srv.Pressure.AddReceived(m.Size())
 		deliveries = c.srv.Router.Publish(now, m, &batch)
 		traced.Routed(deliveries, &batch.Store)
 		if batch.Store.Empty() {
@@ -360,9 +361,10 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 			c.srv.committed(err)
 			committed <- err
 		})
-	}); err != nil {
+	})
+	if err := cmp.Or(late, refused); err != nil {
 		c.noteUnstored(m, err)
-		return 0, &Refusal{Cause: Unavailable, Text: err.Error()}
+		return 0, unstored(err)
 	}
 	c.countRouted(1, deliveries)
 	batch.Flush(now, c.srv.Router)

@@ -33,6 +33,9 @@ func (s *Server) Redeem(m *mqtt.Message) bool {
 	if p == nil {
 		return true
 	}
+	for _, name := range [...]*string{&m.Mountpoint, &m.Topic, &m.Publisher.Mountpoint, &m.Publisher.ClientID} {
+		*name = strings.Clone(*name) // the store reads them into one allocation with the permit, which is no longer charged
+	}
 	c := &hook.Client{Key: mqtt.SessionKey{Mountpoint: id.Mountpoint, ClientID: p.ClientID}, Username: m.Owner.Username(),
 		Principal: m.Owner, Proven: true, Version: mqtt.V5, Peer: netip.AddrPortFrom(p.Address, 0),
 		Listener: &hook.ListenerInfo{Name: p.Listener, CertFingerprint: p.Certificate}}

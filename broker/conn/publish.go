@@ -121,9 +121,12 @@ func (in *reader) decide(now time.Time, on executor, pub *publication, input []b
 
 // accept routes an authorized publication if it can be stored. byTopic says that no plugin has seen its message.
 func (in *reader) accept(now time.Time, on executor, pub *publication, input []byte, byTopic bool) {
+	if on == worker && in.acceptInTurn(pub, byTopic) {
+		return
+	}
 	srv, m := in.conn.srv, pub.burst.Template
 	pub.span.Authorized(&in.batch.Store)
-	switch fallback, err := in.checkStorage(on, pub); {
+	switch fallback, err := in.checkStorage(pub); {
 	case err != nil:
 		in.refuseUnstorable(now, pub.slot, pub.detach(), err)
 	case fallback:
@@ -133,7 +136,7 @@ func (in *reader) accept(now time.Time, on executor, pub *publication, input []b
 			in.conn.warnUnretained(m)
 		}
 		in.extend(pub, input)
-		in.route(now, on, pub)
+		in.route(now, pub)
 		if !byTopic && in.chain.HasOnPublish() {
 			srv.onPublish(in.chain, &pub.hookArgs)
 		}
@@ -143,6 +146,21 @@ func (in *reader) accept(now time.Time, on executor, pub *publication, input []b
 		in.hooks.Permitted(pub.burst.Count)
 	}
 	in.paceMessages(now)
+}
+
+// acceptInTurn is accept for the worker of a tenant's client, and returns false for other clients. Thousands of workers may end their wait
+// together. So each checks, routes and submits its message with one of the tenant's processors, as Receive does.
+func (in *reader) acceptInTurn(pub *publication, byTopic bool) bool {
+	a := in.conn.account()
+	if a == nil {
+		return false
+	}
+	_ = whenCommitted(context.Background(), a, a.Processors.Lock) // only the context could fail
+	defer a.Processors.Unlock()
+	now := time.Now()
+	in.accept(now, eventLoop, pub, nil, byTopic)
+	in.endBatch(now, nil)
+	return true
 }
 
 // askPlugins shows a detached message to the plugins, and applies their changes. It returns false if the message is not
@@ -251,14 +269,13 @@ func (s *Server) callService(ctx context.Context, service hook.Service, c *hook.
 }
 
 // route delivers the messages of pub, and adds their responses to the batch.
-func (in *reader) route(now time.Time, on executor, pub *publication) {
+func (in *reader) route(now time.Time, pub *publication) {
 	before := in.batch.Store.NumPending()
 	if pub.qos == mqtt.ExactlyOnce {
 		in.storePacketID(pub.slot)
 	}
 	in.batch.NoAck, in.batch.Stamp = pub.qos == mqtt.AtMostOnce, pub.stamp
-	var deliveries int
-	in.conn.withProcessor(on == worker, func() { deliveries = in.conn.srv.Router.PublishBurst(now, &pub.burst, &in.batch) })
+	deliveries := in.conn.srv.Router.PublishBurst(now, &pub.burst, &in.batch)
 	in.conn.countRouted(pub.burst.Count, deliveries)
 	if pub.span != nil {
 		pub.span.Routed(deliveries, &in.batch.Store)

@@ -266,11 +266,16 @@ var errFanout = errors.New("conn: the message has more receivers on this node th
 
 // ExceedsFanout reports whether a QoS 1 or 2 message must be refused with errFanout.
 func (s *Server) ExceedsFanout(m *mqtt.Message, b *router.Batch) bool {
-	if s.Tenants.Of(m.Mountpoint) == nil {
+	return s.Tenants.Of(m.Mountpoint) != nil && s.TooWide(m.Mountpoint, s.Router.Fanout(m, b))
+}
+
+// TooWide is router.Router.TooWide.
+func (s *Server) TooWide(mountpoint string, deliveries int) bool {
+	if s.Tenants.Of(mountpoint) == nil {
 		return false
 	}
 	_, limit := s.Pressure.Memory()
-	return limit > 0 && int64(s.Router.Fanout(m, b)) > limit/fanoutShare/deliveryBytes
+	return limit > 0 && int64(deliveries) > limit/fanoutShare/deliveryBytes
 }
 
 // LimitFanout lowers the QoS of a message that has no publisher to refuse to 0, if it ExceedsFanout.

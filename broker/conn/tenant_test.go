@@ -3,12 +3,15 @@ package conn_test
 import (
 	"context"
 	"net/netip"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+	"unsafe"
+	"weak"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
@@ -303,4 +306,53 @@ func TestTenant_WideMessageOfAScript(t *testing.T) {
 			}
 		}
 	})
+}
+
+// blockingHook calls a function on a worker, and permits the message.
+type blockingHook struct {
+	broker.Plugin
+	call func()
+}
+
+func (h *blockingHook) Hooks() hook.Plugin {
+	return hook.Plugin{Hooks: h, Blocks: func(string) bool { return true }}
+}
+
+func (h *blockingHook) AuthOnPublish(context.Context, *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+	h.call()
+	return hook.Accept, nil
+}
+
+// TestTenant_WorkersWaitForCommits: the room that a message had before its hook may be gone afterwards.
+func TestTenant_WorkersWaitForCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &blockingHook{Plugin: brokertest.Hooks("slow", nil)}
+		b := withTenant(t, brokertest.Options{Plugins: []broker.Plugin{h}, Set: []string{"plugins.slow=on", "plugins.slow.priority=1"}})
+		began, uncommitted := time.Now(), &b.Tenants.Of("acme").Uncommitted
+		h.call = func() {
+			uncommitted.Add(1 << 30)
+			time.AfterFunc(time.Second, func() { uncommitted.Add(-1 << 30) })
+		}
+		c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true})
+		c.Publish(packet.Publish{Topic: "t", QoS: 1})
+		if d := time.Since(began); d < time.Second {
+			t.Errorf("acknowledged after %v", d)
+		}
+	})
+}
+
+func TestRedeem_ReleasesThePermit(t *testing.T) {
+	b := brokertest.Start(t, brokertest.Options{})
+	names := strings.Repeat("x", 60_000)
+	stored := weak.Make(unsafe.StringData(names))
+	m := &mqtt.Message{Mountpoint: names[:1], Topic: names[1:2], Publisher: mqtt.SessionKey{Mountpoint: names[2:3], ClientID: names[3:4]},
+		Permit: &mqtt.Permit{Request: mqtt.Request{Topic: "x"}}}
+	if !b.Server.Redeem(m) {
+		t.Fatal("refused")
+	}
+	runtime.GC()
+	if stored.Value() != nil {
+		t.Error("the message keeps its permit in memory")
+	}
+	runtime.KeepAlive(m)
 }

@@ -83,7 +83,7 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 type Account struct {
 	// Counters since the account was created.
 	Received, Deliveries, Dropped, Throttled, ConnectionsRefused, RetainRefused atomic.Int64
-	// Processors is held by each goroutine that does costly work for the tenant's clients. It is taken before all other locks.
+	// Processors is held by each goroutine that does costly work for the tenant's clients. It is taken before all other locks but Publishing.
 	Processors Semaphore
 	// Uncommitted is the memory of their batches that wait for the store, and of their records that wait for a link, in bytes.
 	Uncommitted atomic.Int64
@@ -91,7 +91,7 @@ type Account struct {
 	ParkedInput atomic.Int64
 	// Working is the memory of the workers that handle packets of its clients, in bytes.
 	Working atomic.Int64
-	// Publishing is held while a publisher without a connection waits for those, and routes its message.
+	// Publishing is held while a publisher that cannot be paused waits for room in Uncommitted, and routes its message or takes a processor for that.
 	Publishing Semaphore
 	// WaitingWills is the memory of the wills that wait for Publishing, in bytes.
 	WaitingWills atomic.Int64

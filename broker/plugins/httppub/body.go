@@ -161,7 +161,7 @@ func (b *requestBody) all() ([]byte, error) {
 	if !b.whole {
 		return nil, b.client.Oversized(fmt.Sprintf("the request is too large for a message of at most %d bytes (max_message_size, max_packet_size, or 1/128 of memory_limit)", b.client.InputLimit()))
 	}
-	if cap(b.data)-len(b.data) > len(b.data)/8 { // a queued message must not keep more than its size
+	if hasSlack(b.data) {
 		if err := b.hold(len(b.data)); err != nil {
 			return nil, err
 		}
@@ -169,6 +169,9 @@ func (b *requestBody) all() ([]byte, error) {
 	}
 	return b.data, b.hold(copies * len(b.data))
 }
+
+// hasSlack reports whether a payload keeps much more memory than its length, which is what queues charge.
+func hasSlack(payload []byte) bool { return cap(payload)-len(payload) > len(payload)/8 }
 
 // firstRead is the size in bytes of the first buffer for a body.
 const firstRead = 4 << 10

@@ -195,6 +195,9 @@ func makePublish(fields map[string]string, payload []byte, props *packet.Message
 		if m.Payload, err = base64.StdEncoding.AppendDecode(nil, bytes.TrimSpace(payload)); err != nil {
 			return nil, refuse(http.StatusBadRequest, "payload: "+err.Error())
 		}
+		if hasSlack(m.Payload) { // the decoder skips line breaks
+			m.Payload = bytes.Clone(m.Payload)
+		}
 	default:
 		return nil, refuse(http.StatusBadRequest, fmt.Sprintf("encoding %q must be plain or base64", fields["encoding"]))
 	}

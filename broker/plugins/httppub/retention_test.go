@@ -20,3 +20,13 @@ func TestParsePublish_CopiesQuery(t *testing.T) {
 	}
 	runtime.KeepAlive(p)
 }
+
+func TestParsePublish_LineBreaksAreNotKept(t *testing.T) {
+	p, err := parsePublish(httptest.NewRequest("POST", "/?topic=t&encoding=base64", nil), []byte("QU"+strings.Repeat("\n", 8000)+"FB"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := p.message.Payload; string(got) != "AAA" || cap(got) > 100 {
+		t.Errorf("the payload %q keeps %d bytes", got, cap(got))
+	}
+}

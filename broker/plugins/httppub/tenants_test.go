@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
@@ -38,4 +41,30 @@ func TestHTTPPublish_ManyMembersAreNotDecoded(t *testing.T) {
 			t.Errorf("%s: status %d after %v allocations", form, status, allocations)
 		}
 	}
+}
+
+// TestHTTPPublish_WaitersShareTheQuota: requests that wait for their tenant's commits do not all find the same room.
+func TestHTTPPublish_WaitersShareTheQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Set: []string{"http_pub.mountpoint=acme"}})
+		limits := tenancy.NoLimits()
+		limits.RetainedBytes = 15_000
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": &limits})
+		b.Tenants.Of("acme").Publishing <- struct{}{}
+		var accepted atomic.Int32
+		var requests sync.WaitGroup
+		for i := range 10 {
+			requests.Go(func() {
+				if b.Post(fmt.Sprint("/?client_id=c&qos=1&retain=1&topic=", i), strings.Repeat("x", 10_000)).Code == http.StatusOK {
+					accepted.Add(1)
+				}
+			})
+		}
+		synctest.Wait()
+		b.Tenants.Of("acme").Publishing.Unlock()
+		requests.Wait()
+		if n := accepted.Load(); n != 1 {
+			t.Errorf("%d messages were retained in the room for one", n)
+		}
+	})
 }

@@ -191,6 +191,9 @@ func (b *Batch) AddFlush(s Subscriber) { b.flushList = append(b.flushList, s) }
 // their number.
 func (b *Batch) deliver(now time.Time, burst *packet.Burst, s Subscriber, d mqtt.Delivery,
 	least mqtt.Readiness) int {
+	if d.QoS > mqtt.AtMostOnce && burst.Template.QoS == mqtt.AtMostOnce && b.tooWide() {
+		d.QoS = mqtt.AtMostOnce
+	}
 	if b.onDelivery != nil {
 		b.onDelivery(s, d)
 		return burst.Count
@@ -208,6 +211,12 @@ func (b *Batch) deliver(now time.Time, burst *packet.Burst, s Subscriber, d mqtt
 		b.flushList = append(b.flushList, s)
 	}
 	return n
+}
+
+// tooWide is Router.TooWide for the last message that was matched.
+func (b *Batch) tooWide() bool {
+	r := b.matched.by
+	return r != nil && r.TooWide != nil && r.TooWide(b.matched.mountpoint, len(b.result.Plain)+len(b.result.Groups))
 }
 
 // delivery applies the options of a subscription. ok is false if No Local excludes the message.

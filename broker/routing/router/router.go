@@ -36,6 +36,9 @@ type Subscriber interface {
 type Router struct {
 	// AdmitDerived, if set before the first message, reports whether the result of an Interceptor's Derive is published. It may change it.
 	AdmitDerived func(m *mqtt.Message, b *Batch) bool
+	// TooWide, if set before the first message, reports whether a mountpoint may not store so many deliveries of one message.
+	// Subscriptions do not upgrade such a message from QoS 0.
+	TooWide func(mountpoint string, deliveries int) bool
 
 	subs       *subtrie.Trie[Subscriber]
 	retained   *retain.Store
