@@ -524,3 +524,18 @@ func TestTenants_LeaveWaitsForAWaitingWill(t *testing.T) {
 		scenario.Expect(t, acme.sub, "offline")
 	})
 }
+
+func TestTenants_OverdraftStopsDelayedWills(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _, _ := twoTenants(t)
+		x.Node(2).Ledger.Pool(ledger.Budget{Name: "sessions", Resource: ledger.Memory}).Charge(ledger.Mountpoint("acme"), 1<<20)
+		limitTenantMemory(x.Node(2), 2<<20)
+		for _, delay := range []uint32{60, 0} {
+			p := scenario.Persistent("acme-c")
+			p.Will = &packet.Will{Topic: "a", Delay: delay}
+			if _, ack := x.Node(2).TryConnect(p); (ack == nil) != (delay > 0) {
+				t.Errorf("a will with a delay of %d s gets %v", delay, ack)
+			}
+		}
+	})
+}

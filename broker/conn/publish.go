@@ -155,7 +155,11 @@ func (in *reader) acceptInTurn(pub *publication, byTopic bool) bool {
 	if a == nil {
 		return false
 	}
-	_ = whenCommitted(context.Background(), a, a.Processors.Lock) // only the context could fail
+	a.Processors.Lock()
+	if overcommitted(a, 0) {
+		a.Processors.Unlock()
+		_ = whenCommitted(context.Background(), a, a.Processors.Lock) // only the context could fail
+	}
 	defer a.Processors.Unlock()
 	now := time.Now()
 	in.accept(now, eventLoop, pub, nil, byTopic)

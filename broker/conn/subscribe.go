@@ -279,7 +279,7 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 	if failed != nil {
 		failed.For(in.conn.v5()).Inc(1)
 	}
-	in.takeUnsent(cl, &set)
+	in.endRemovals(cl, &set)
 	return set, granted
 }
 

@@ -37,15 +37,12 @@ func (s *Server) exemptFromTenantLimit(d *Listener, c *hook.Client) bool {
 	return d.InProcess || s.online(c)
 }
 
-// overdraftShare is the divisor of the limit of ledger.Ledger.TenantMemory for the overdraft that stops session migrations.
-const overdraftShare = 8
-
 // mayFetchSession decides whether a client's session may migrate to this node. It is charged whatever its size, so a tenant
 // could otherwise create sessions on other nodes and collect them here without end.
 func (s *Server) mayFetchSession(n *registry.Connection) hook.Verdict {
-	key, all := n.Info.Key, s.ledger.TenantMemory()
+	key := n.Info.Key
 	a := s.Tenants.Of(key.Mountpoint)
-	if a == nil || n.CleanStart || all.Overdraft(key.Mountpoint) <= all.Capacity()/overdraftShare || s.Registry.Get(key) != nil {
+	if a == nil || n.CleanStart || !s.Registry.Overdrawn(key.Mountpoint) || s.Registry.Get(key) != nil {
 		return hook.Accept
 	}
 	a.ConnectionsRefused.Add(1)

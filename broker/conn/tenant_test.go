@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +27,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/broker/store/memstore"
 )
 
 // costlyRules stands for rules that take time.
@@ -355,4 +357,48 @@ func TestRedeem_ReleasesThePermit(t *testing.T) {
 		t.Error("the message keeps its permit in memory")
 	}
 	runtime.KeepAlive(m)
+}
+
+// recordCounter counts the session records that are written.
+type recordCounter struct {
+	store.Store
+	records atomic.Int32
+}
+
+func (s *recordCounter) Commit(b *store.Batch, done func(error)) {
+	for _, op := range b.Ops {
+		if op.Kind == store.PutSession {
+			s.records.Add(1)
+		}
+	}
+	s.Store.Commit(b, done)
+}
+
+type revoker struct{ revoked atomic.Bool }
+
+func (r *revoker) AuthOnSubscribe(context.Context, *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
+	if r.revoked.Load() {
+		return hook.Verdict{Decision: hook.Deny}, nil
+	}
+	return hook.Accept, nil
+}
+
+func TestTenant_RefusedFiltersShareOneRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st, rules := &recordCounter{Store: memstore.New()}, new(revoker)
+		b := withTenant(t, brokertest.Options{Store: st, Plugins: []broker.Plugin{brokertest.Hooks("rules", rules)},
+			Set: []string{"plugins.rules=on", "plugins.rules.priority=1"}})
+		c, _ := b.Connect(packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60})
+		var filters []string
+		for i := range 500 {
+			filters = append(filters, strconv.Itoa(i))
+		}
+		c.Subscribe(1, filters...)
+		rules.revoked.Store(true)
+		st.records.Store(0)
+		c.Subscribe(1, filters...)
+		if n := st.records.Load(); n != 1 {
+			t.Errorf("the session was stored %d times", n)
+		}
+	})
 }

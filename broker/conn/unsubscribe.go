@@ -83,7 +83,7 @@ func (in *reader) removeSubscriptions(now time.Time, on executor, slot session.S
 			codes[i] = session.Missing(f)
 		}
 	}
-	in.takeUnsent(cl, &set)
+	in.endRemovals(cl, &set)
 	in.conn.unlock(cl)
 	in.replies = append(in.replies, reply{slot: slot, kind: kind, subs: codes, made: set.made,
 		stored: len(set.made) > 0})
@@ -99,11 +99,12 @@ type changeSet struct {
 	removed  []string       // filters, as the client sent them, of subscriptions that have ended
 	groups   []mqtt.Share   // their share groups
 	session  *session.State // that has left them
-	unsent   []mqtt.Queued  // see takeUnsent
+	unsent   []mqtt.Queued  // see endRemovals
+	unstored bool           // see registry.Client.NoteEndedInSeries
 }
 
 // removeSubscription ends the subscription to a filter as the client sent it, and reports whether there was
-// one. revoked says that a plugin refuses it. Called with the lock held. The caller then calls takeUnsent, and
+// one. revoked says that a plugin refuses it. Called with the lock held. The caller then calls endRemovals, and
 // finishRemoval without the lock.
 func (in *reader) removeSubscription(cl *registry.Client, sent string, revoked bool, set *changeSet) (had bool) {
 	st := cl.Session()
@@ -115,7 +116,7 @@ func (in *reader) removeSubscription(cl *registry.Client, sent string, revoked b
 		set.made = append(set.made, in.conn.beginChange(st, sent))
 	}
 	st.Unsubscribed(sent)
-	cl.NoteEnded(time.Now(), sent, sub, revoked)
+	set.unstored = cl.NoteEndedInSeries(time.Now(), sent, sub, revoked) || set.unstored
 	in.conn.SyncFilter(cl)
 	in.conn.SyncFeed(sent)
 	cl.Account()
@@ -130,9 +131,12 @@ func (in *reader) removeSubscription(cl *registry.Client, sent string, revoked b
 	return true
 }
 
-// takeUnsent removes the unsent messages of all share groups that the session has left, in one pass over its queue. Called with the
-// lock held.
-func (in *reader) takeUnsent(cl *registry.Client, set *changeSet) {
+// endRemovals stores the session's record if that is due, and removes the unsent messages of all share groups that the session has left,
+// in one pass over its queue. Called with the lock held.
+func (in *reader) endRemovals(cl *registry.Client, set *changeSet) {
+	if set.unstored {
+		cl.StoreRecord()
+	}
 	if len(set.groups) > 0 && cl.Session() == set.session {
 		set.unsent = cl.Removing(set.session.UnsentOf(set.groups, &in.batch.Store), &in.batch.Store)
 	}

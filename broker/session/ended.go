@@ -89,7 +89,7 @@ func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, rev
 	s.PruneEnded(now)
 	if !revoked {
 		e = (endedSubscription{sent, sub.QoS, sub.Requested, sub.ByHook, false})
-		if !s.mayHold(sub) {
+		if !s.MayHold(sub) {
 			return false
 		}
 	}
@@ -102,7 +102,7 @@ func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, rev
 	}
 	had := len(l.List)
 	full := !l.Overflow && l.bytes()+e.bytes() > maxEndedBytes
-	l.List = slices.DeleteFunc(l.List, func(x endedSubscription) bool { return x.Sent == sent || full && !s.mayHold(x.subscription()) })
+	l.List = slices.DeleteFunc(l.List, func(x endedSubscription) bool { return x.Sent == sent || full && !s.MayHold(x.subscription()) })
 	if l.bytes()+e.bytes() > maxEndedBytes {
 		first := !l.Overflow && !e.ByHook // what a hook has granted stands
 		l.Overflow = l.Overflow || first
@@ -132,8 +132,8 @@ func (s *State) ResetEndedGrants(incomplete bool) {
 	}
 }
 
-// mayHold reports whether the session may have messages of a subscription.
-func (s *State) mayHold(sub mqtt.Subscription) (holds bool) {
+// MayHold reports whether the session may have messages of a subscription.
+func (s *State) MayHold(sub mqtt.Subscription) (holds bool) {
 	if s.backlog.len() > 0 || s.Queue.Len()+s.window.len() > maxScan {
 		return true
 	}

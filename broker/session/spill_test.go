@@ -17,8 +17,8 @@ func TestPlaceholder_Topic(t *testing.T) {
 		}
 		s := new(State)
 		ensure(&s.window).restore(&mqtt.Queued{Message: p}, 1, stepSent)
-		if got := s.mayHold(mqtt.Subscription{Filter: "other"}); got != (want == 0) {
-			t.Errorf("with a topic of %d bytes, mayHold returns %t", length, got)
+		if got := s.MayHold(mqtt.Subscription{Filter: "other"}); got != (want == 0) {
+			t.Errorf("with a topic of %d bytes, MayHold returns %t", length, got)
 		}
 	}
 }

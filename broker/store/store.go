@@ -275,6 +275,9 @@ func (b *Batch) Sizes(f func(mountpoint string, bytes int)) {
 			series, n = mountpoint, 0
 		}
 		n += opSize
+		if op.Session != nil {
+			n += len(op.Session.Username) // it has the grants and the ended subscriptions
+		}
 		if m != nil && m != last {
 			n += m.Size()
 			last = m

@@ -269,6 +269,7 @@ func (r *Router) forwardShared(now time.Time, m *mqtt.Message, g *subtrie.Group[
 		node.DeliverViaHandoff(now, m, d, &b.Store)
 		return 1
 	}
+	b.matched = matched{} // it is that of another message, see tooWide
 	return b.deliver(now, packet.Single(m), to.Subscriber, d, mqtt.Offline)
 }
 

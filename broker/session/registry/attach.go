@@ -101,11 +101,11 @@ func (c *Client) HasBusy() bool { return c.pending != nil && len(c.pending.busy)
 func (c *Client) storeAgain() {
 	c.Lock()
 	defer c.Unlock()
-	c.storeRecord()
+	c.StoreRecord()
 }
 
-// storeRecord commits the record of a stored session. Called with the lock held.
-func (c *Client) storeRecord() {
+// StoreRecord commits the record of a stored session. Called with the lock held.
+func (c *Client) StoreRecord() {
 	var b store.Batch
 	switch {
 	case c.dead || !c.st.Recorded() || c.reg.abandoned.Load():

@@ -43,8 +43,18 @@ func (c *Client) ReplaceGrants(a Attachment, g *acl.Grants) {
 // NoteEnded is session.State.NoteEnded, and stores the result ahead of the removal of the subscription. Called with the lock held.
 func (c *Client) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, revoked bool) {
 	if c.st.NoteEnded(now, sent, sub, revoked) {
-		c.storeRecord()
+		c.StoreRecord()
 	}
+}
+
+// NoteEndedInSeries is NoteEnded for one of many subscriptions. If the session has no message of it, it may return true instead of
+// storing the record. The caller then calls StoreRecord after the last one.
+func (c *Client) NoteEndedInSeries(now time.Time, sent string, sub mqtt.Subscription, revoked bool) (unstored bool) {
+	if revoked && !c.st.MayHold(sub) {
+		return c.st.NoteEnded(now, sent, sub, revoked)
+	}
+	c.NoteEnded(now, sent, sub, revoked)
+	return false
 }
 
 // Refused gives messages of share groups that the client may not receive to other members, see session.Drop.ForOtherMember.

@@ -143,6 +143,18 @@ func (c *Client) ChargeInbound() error {
 	return err
 }
 
+// overdraftShare is the divisor of the limit of ledger.Ledger.TenantMemory for the overdraft that a tenant may have.
+const overdraftShare = 8
+
+// Overdrawn reports whether a tenant is so far beyond its share of memory that it gets nothing more that is otherwise charged unchecked.
+func (r *Registry) Overdrawn(mountpoint string) bool {
+	if r.Tenants.Of(mountpoint) == nil {
+		return false
+	}
+	all := r.Ledger.TenantMemory()
+	return all.Overdraft(mountpoint) > all.Capacity()/overdraftShare
+}
+
 // mayConnect returns an error of mayGrow if the user of a connection has no room for its persistent session, its
 // large will or its large grants. c is the client that has the identifier, locked, or nil.
 func (r *Registry) mayConnect(n *Connection, c *Client) error {
@@ -159,10 +171,11 @@ func (r *Registry) mayConnect(n *Connection, c *Client) error {
 	if n.Expiry > 0 && !(exists && c.st.Persistent()) {
 		more = sessionBytes
 	}
-	if size := willBytes(n.Will); size > smallMessage && !(exists && size <= willBytes(c.will)) {
+	strict := n.Expiry > 0 && r.Overdrawn(n.Info.Key.Mountpoint) // what outlasts the connection adds up over all sessions
+	if size := willBytes(n.Will); (size > smallMessage || strict && n.Will != nil && n.Will.Delay > 0) && !(exists && size <= willBytes(c.will)) {
 		more += size
 	}
-	if size := n.Info.Grants().Bytes(); size > smallMessage && !(exists && size <= c.st.Grants.Bytes()) {
+	if size := n.Info.Grants().Bytes(); (size > smallMessage || strict) && !(exists && size <= c.st.Grants.Bytes()) {
 		more += int64(size)
 	}
 	if more == 0 {
@@ -175,7 +188,7 @@ func (r *Registry) mayConnect(n *Connection, c *Client) error {
 func (c *Client) MayReplaceGrants(g *acl.Grants) error {
 	c.Lock()
 	defer c.Unlock()
-	if size := g.Bytes(); !c.dead && size > max(smallMessage, c.st.Grants.Bytes()) {
+	if size := g.Bytes(); !c.dead && size > c.st.Grants.Bytes() && (size > smallMessage || c.st.Persistent() && c.reg.Overdrawn(c.key.Mountpoint)) {
 		return c.reg.mayGrow(c.payer, int64(size-c.st.Grants.Bytes()), c.st.Persistent() || c.will != nil)
 	}
 	return nil
