@@ -8,6 +8,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/core"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
@@ -15,7 +16,7 @@ import (
 // TestReady_Store: a broker that can store nothing is not ready.
 func TestReady_Store(t *testing.T) {
 	alarms := new(alarm.List)
-	b := brokertest.Start(t, brokertest.Options{Alarms: alarms})
+	b := brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(1<<20, 256<<20), Alarms: alarms})
 	for _, n := range []alarm.Name{alarm.StoreFailing, alarm.DiskLow} {
 		alarms.Raise(n, "", "planted")
 		if why := strings.Join(b.Ready(), " "); why != n.String()+": planted" {
