@@ -45,7 +45,8 @@ func (d *dropLog) write(r mqtt.DropReason, key mqtt.SessionKey, topic, limit str
 	if r == mqtt.DropExpired || r == mqtt.DropOffline || r == mqtt.DropSessionEnded || r == mqtt.DropNoPermission {
 		log = d.log.Debug
 	}
-	log("message dropped", "reason", r.String(), "client_id", key.ClientID, "peer", d.peer(key), "topic", topic, "rule", explainDrop(r, limit), "more_since_last_line", more)
+	log("message dropped", "reason", r.String(), "client_id", key.ClientID, logs.Mountpoint(key.Mountpoint), "peer", d.peer(key),
+		"topic", topic, "rule", explainDrop(r, limit), "more_since_last_line", more)
 }
 
 // dropped passes one drop to trace, journal and log.

@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -107,5 +108,16 @@ func TestTopicFilters_MixedTraffic(t *testing.T) {
 	l.count("published seen", 20)
 	if c := l.Chain(); c.SelectsPublish("x") || c.DecidesDelivery("x") || !c.PermitsTopic(&hook.Client{}, "x", new(hook.Counts)) {
 		t.Error("the hook selects other messages")
+	}
+}
+
+// TestLog_NamesTheMountpoint: that makes the lines of a script count for the log quota of a tenant.
+func TestLog_NamesTheMountpoint(t *testing.T) {
+	l := startLua(t, `hooks = { on_publish = function(m) log.info("logged") print("printed") end }`,
+		append([]string{"listener.tcp.default.mountpoint=acme"}, open...)...)
+	l.client("pub", mqtt.V5, true).Publish(packet.Publish{Topic: "t"})
+	l.logs("printed")
+	if !regexp.MustCompile(`logged.*mountpoint=acme(?s:.*)printed.*mountpoint=acme`).MatchString(l.log.String()) {
+		t.Error(l.log.String())
 	}
 }

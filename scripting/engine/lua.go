@@ -106,9 +106,10 @@ func (p *luaProgram) files() map[string][32]byte {
 
 // load implements program. It creates a state and runs the script in it.
 func (p *luaProgram) load(v *version) (runner, properties, error) {
-	s := sandbox.New(sandbox.Options{Print: v.print, Now: v.engine.deps.Now, Line: v.engine.deps.Line,
+	port := v.callbacks.resources.NewPort()
+	s := sandbox.New(sandbox.Options{Print: v.printer(port), Now: v.engine.deps.Now, Line: v.engine.deps.Line,
 		Require: func(name string) (*sandbox.Program, error) { return p.require(v, name) }})
-	in := &luaState{version: v, state: s, port: v.callbacks.resources.NewPort(), args: luaconv.NewArgs(s, v.engine.host.Secrets)}
+	in := &luaState{version: v, state: s, port: port, args: luaconv.NewArgs(s, v.engine.host.Secrets)}
 	set, err := in.start(p)
 	if err != nil {
 		s.Close()

@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook/schema"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 	"github.com/lunemq/lunemq/scripting/resources"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // program is the compiled content of a script's file, in Lua or WebAssembly. Safe for concurrent
@@ -245,7 +246,11 @@ func (v *version) onWait() {
 	}
 }
 
-func (v *version) print(line string) { v.engine.deps.Log.Info(line, "script", v.name) }
+// printer returns the function that logs the output of the state with a port. It does not refer to v, see wasm.Host.
+func (v *version) printer(port *resources.Port) func(line string) {
+	log, name := v.engine.deps.Log, v.name
+	return func(line string) { log.Info(line, "script", name, logs.Mountpoint(port.Caller.Mountpoint)) }
+}
 
 // shortName returns the name of a file for errors: its path relative to the folders of scripts, or
 // else the whole path.

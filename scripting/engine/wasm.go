@@ -73,9 +73,8 @@ func (p wasmProgram) load(v *version) (runner, properties, error) {
 	}
 	l := v.withSharedMemory(v.cfg.Load().loadLimits())
 	l.Memory = int64(v.cfg.Load().MaxMemory) // an instance keeps its memory
-	log, name := v.engine.deps.Log, v.name   // not v, see wasm.Host
-	in, err := p.New(l, wasm.Host{Print: func(line string) { log.Info(line, "script", name) }, Now: v.engine.deps.Now,
-		Port: v.callbacks.resources.NewPort(), Tenants: v.engine.deps.Instances})
+	port := v.callbacks.resources.NewPort()
+	in, err := p.New(l, wasm.Host{Print: v.printer(port), Now: v.engine.deps.Now, Port: port, Tenants: v.engine.deps.Instances})
 	if err != nil {
 		return nil, set, err
 	}

@@ -22,6 +22,14 @@ const (
 // mountpointKey is the attribute that names the mountpoint of an event.
 const mountpointKey = "mountpoint"
 
+// Mountpoint returns the attribute by which a line counts for the quota of a tenant. For the default mountpoint it is empty, and is omitted.
+func Mountpoint(name string) slog.Attr {
+	if name == "" {
+		return slog.Group("")
+	}
+	return slog.String(mountpointKey, name)
+}
+
 // Tenants tells a Log whose events have a quota. Its functions must not block or log.
 type Tenants struct {
 	Has       func(mountpoint string) bool

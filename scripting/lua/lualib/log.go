@@ -5,6 +5,8 @@ import (
 	"log/slog"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // maxLogLine is the maximum length of a logged line in bytes.
@@ -29,7 +31,7 @@ var logModule = Module{
 				}
 				b.state.Spend(L, 100)
 				b.state.Hold(L, 8*len(text)) // for the shortened copy and the escapes
-				b.Log.Log(context.Background(), level, text, "script", b.script)
+				b.Log.Log(context.Background(), level, text, "script", b.script, logs.Mountpoint(b.mountpoint()))
 				return 0
 			}
 		}

@@ -26,7 +26,10 @@ func (b *binding) sparkplugDecode(L *lua.LState) int {
 	b.state.Complete(L, m)
 	topic, hasTopic := m.RawGetString("topic").(lua.LString)
 	payload, hasPayload := m.RawGetString("payload").(lua.LString)
-	mountpoint, _ := m.RawGetString("mountpoint").(lua.LString)
+	mountpoint, named := m.RawGetString("mountpoint").(lua.LString)
+	if !named {
+		mountpoint = lua.LString(b.mountpoint())
+	}
 	if !hasTopic || !hasPayload {
 		L.RaiseError("bad argument #1 to sparkplug.decode: want a table with the strings topic and payload")
 	}
