@@ -82,3 +82,10 @@ func (q *ackQueue) finishLocked(a *pendingAck) {
 		}
 	}
 }
+
+// flooded reports whether more than maxAnswers messages wait for their acknowledgements.
+func (q *ackQueue) flooded() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.unsent) > maxAnswers
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // bridge is one enabled bridge, shared by the nodes that run on this machine. Safe for concurrent use.
@@ -216,6 +217,6 @@ func (b *bridge) logOnce(message, name, why string) {
 	b.status.lastDrop = why
 	b.status.mu.Unlock()
 	if changed {
-		b.set.log.Warn(message, "bridge", b.spec.Name, "topic", name, "reason", why)
+		b.set.log.Warn(message, "bridge", b.spec.Name, logs.Mountpoint(b.spec.mountpoint()), "topic", name, "reason", why)
 	}
 }

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"net"
 	"strings"
 	"time"
 
@@ -72,6 +73,9 @@ func (r *relay) publishLocal(p *packet.Publish) error {
 	if why := r.undeliverable(p, &q); why != "" {
 		return r.rejects.add(&q, why)
 	}
+	if p.QoS > mqtt.AtMostOnce && !r.awaitLocalRoom() {
+		return net.ErrClosed
+	}
 	if p.QoS == mqtt.ExactlyOnce && !p.Dup {
 		// A new message. If the local session knows its identifier, that is from a session
 		// which the remote broker has lost.
@@ -83,6 +87,23 @@ func (r *relay) publishLocal(p *packet.Publish) error {
 	r.b.history.in[p.QoS].Add(1)
 	return nil
 }
+
+// awaitLocalRoom leaves the remote broker unread while the local one is far behind. It returns false if the connection ends.
+func (r *relay) awaitLocalRoom() bool {
+	for !r.local.room() {
+		r.remote.lastRead.set() // the silence is not its fault
+		r.unread.Store(new(time.Now()))
+		select {
+		case <-r.local.written:
+		case <-time.After(retryRoom):
+		case <-r.stop:
+			return false
+		}
+	}
+	return true
+}
+
+const retryRoom = 100 * time.Millisecond
 
 // Reasons why an incoming message is not published.
 const (

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -33,6 +34,9 @@ type relay struct {
 	subs        *subscriptions
 	answers     chan answer   // from fromRemote to run
 	stop        chan struct{} // closed when the connection ends
+	received    uint          // packets; owned by fromRemote
+	// unread is when awaitLocalRoom last left acknowledgements of the remote broker unread; nil = never.
+	unread atomic.Pointer[time.Time]
 
 	mu       sync.Mutex
 	released map[uint16]struct{} // incoming messages whose PUBREL was forwarded
@@ -184,7 +188,8 @@ func (r *relay) loop(ctx context.Context) error {
 			if sending {
 				r.notify(stateConnected)
 			}
-			if err = r.ping(); err == nil && len(r.answers) == 0 {
+			unread := r.unread.Load()
+			if err = r.ping(); err == nil && len(r.answers) == 0 && (unread == nil || now.Sub(*unread) > r.b.set.timing.Ack) {
 				err = r.out.overdue(now)
 			}
 		}
@@ -294,6 +299,10 @@ func (r *relay) fromLocal(p packet.Packet) error {
 
 // fromRemote handles a packet of the remote broker.
 func (r *relay) fromRemote(p packet.Packet) error {
+	r.received++
+	if r.received%1024 == 0 && (r.remote.flooded() || r.local.flooded() || r.acks.flooded()) {
+		return mqtt.Errorf("bridge: receive", mqtt.ReceiveMaximumExceeded, "it keeps sending without waiting for acknowledgements")
+	}
 	a := answer{kind: p.Type()}
 	switch p := p.(type) {
 	case *packet.Publish:

@@ -4,8 +4,10 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -78,5 +80,46 @@ func TestBridge_Violation(t *testing.T) {
 				t.Errorf("got %+v", r)
 			}
 		})
+	}
+}
+
+// TestBridge_LeavesRemoteUnread: incoming messages wait at the remote broker while their tenant is paused.
+func TestBridge_LeavesRemoteUnread(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	local, _ := start(t, brokertest.Options{}, l.Addr().String(), "topic.1=# in 1", "mqtt_version=5", "mountpoint=acme")
+	local.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+	c, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	x := client.New(c, 0)
+	_, _ = x.Receive()
+	_ = x.Send(&packet.Connack{})
+	_, _ = x.Receive() // SUBSCRIBE
+	local.Tenants.Of("acme").Uncommitted.Add(1 << 30)
+	sent := uint16(0)
+	for m := (packet.Publish{Topic: "a", QoS: 1, Payload: make([]byte, 200_000)}); ; sent++ {
+		if m.PacketID = sent + 1; sent == 600 {
+			t.Fatal("the bridge has read 120 MB")
+		}
+		_ = c.SetWriteDeadline(time.Now().Add(500 * time.Millisecond))
+		if _, err := c.Write(m.Append(nil, mqtt.V5)); err != nil {
+			break
+		}
+	}
+	local.Tenants.Of("acme").Uncommitted.Add(-1 << 30)
+	for sent > 0 {
+		p, err := x.Receive()
+		if err != nil {
+			t.Fatalf("%d messages are not acknowledged: %v", sent, err)
+		}
+		if p.Type() == packet.TypePuback {
+			sent--
+		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 // wire is the connection to one broker. One goroutine at a time calls next, any may call send. send
 // does not wait for the peer, so that two brokers which both wait for the bridge to read cannot
-// block each other. Queued output is limited by the receive maximum, and for QoS 0 by room.
+// block each other. Queued output is limited by room and flooded.
 type wire struct {
 	nc  net.Conn
 	dec packet.Decoder
@@ -33,6 +33,7 @@ type wire struct {
 
 	mu        sync.Mutex
 	out       []byte // to be written
+	answers   int    // packets in out other than PUBLISH
 	spare     []byte
 	wake      chan struct{} // out is not empty; capacity 1
 	written   chan struct{} // out was written; capacity 1
@@ -187,6 +188,9 @@ func (w *wire) skip(head []byte) (packet.Packet, error) {
 func (w *wire) send(p packet.Packet) {
 	w.mu.Lock()
 	w.out = p.Append(w.out, w.dec.Version)
+	if p.Type() != packet.TypePublish {
+		w.answers++
+	}
 	w.mu.Unlock()
 	signal(w.wake)
 }
@@ -203,6 +207,20 @@ func (w *wire) room() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.out) < maxQueued
+}
+
+// maxAnswers is more acknowledgements than can be pending in both directions, if the remote broker waits for them before it uses a
+// packet identifier again.
+const maxAnswers = 4 << 16
+
+// flooded reports whether more than maxAnswers are queued. w may be nil.
+func (w *wire) flooded() bool {
+	if w == nil {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.answers > maxAnswers
 }
 
 // write writes queued packets until stop is closed, and then the rest.
@@ -222,7 +240,7 @@ func (w *wire) write(stop <-chan struct{}) error {
 func (w *wire) flush() error {
 	w.mu.Lock()
 	p := w.out
-	w.out, w.spare = w.spare[:0], nil
+	w.out, w.spare, w.answers = w.spare[:0], nil, 0
 	w.mu.Unlock()
 	if len(p) > 0 {
 		for part := range slices.Chunk(p, maxKeptBuffer) { // so that a slow network is no timeout
