@@ -148,10 +148,6 @@ func (n *Node) Publish(ctx context.Context, m *mqtt.Message, done func(error)) e
 // dueDeliveries is the number of deliveries after which a commit of PublishDue ends.
 const dueDeliveries = 5000
 
-// dueMatching is the time for finding receivers after which a page of due messages ends. A deletion waits for the page, and
-// the pages of all tenants wait for that.
-const dueMatching = 5 * time.Millisecond
-
 // PublishDue publishes some of the entries of a lane, in the commit that removes them, and returns
 // their number. Those that their publisher may no longer publish are dropped. Expiry intervals begin now.
 // It waits for the commits of the lane's tenant. It returns an error while the node could not acknowledge a client's message,
@@ -171,19 +167,16 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 	published, deliveries, matches := 0, 0, new(router.Batch)
 	var growth int64
 	var noDisk error
-	var matching time.Duration
 	fits := func(e spool.Entry) bool {
 		if b.Ledger.DiskIsShort() && b.Tenants.Of(lane.Mountpoint) != nil {
 			spools, _ := b.Router.Recorders(e.Message)
 			growth += int64(max(0, len(spools)-1) * e.Message.Size()) // the first one gets the space of the entry
 			noDisk = b.Ledger.CheckDisk(lane.Mountpoint, ledger.Mountpoint(lane.Mountpoint), growth)
 		}
-		if noDisk != nil || deliveries >= dueDeliveries || matching >= dueMatching {
+		if noDisk != nil || deliveries >= dueDeliveries {
 			return false
 		}
-		began := time.Now()
 		deliveries += b.Router.Fanout(e.Message, matches)
-		matching += time.Since(began)
 		return true
 	}
 	err = lane.Release(time.Now(), fits, func(due []spool.Entry, removal *store.Batch) error {

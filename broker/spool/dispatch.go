@@ -49,8 +49,7 @@ func (l *Lane) addLocked(x span) {
 // an error of publish or of the store, the entries are kept.
 func (l *Lane) Release(now time.Time, fits func(Entry) bool, publish func(due []Entry, b *store.Batch) error) error {
 	s := l.schedule
-	s.releasing.RLock()
-	defer s.releasing.RUnlock()
+	defer s.lockMountpoint(l.Mountpoint)()
 	s.mu.Lock()
 	spans := l.spans[:min(len(l.spans), releasePage)]
 	l.spans = l.spans[len(spans):]

@@ -23,7 +23,8 @@
 //
 // # Locks
 //
-// In this order: Consumer.committing, Consumer.mu, Set.moving, Schedule.releasing, queue.removing, Set.mu, queue.mu. Publishers take only
+// In this order: Consumer.committing, Consumer.mu, Set.moving, Schedule.mountpoints, Schedule.releasing, queue.removing, Set.mu, queue.mu.
+// Publishers take only
 // the last, which is not held while the store is read or a commit is awaited.
 //
 // Read first: spool.go and consumer.go, then trim.go, schedule.go, dispatch.go, move.go and log.go.

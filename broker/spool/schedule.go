@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -42,9 +43,10 @@ type Schedule struct {
 	// downstream returns an error if a message to its final topic would be refused now.
 	downstream func(*mqtt.Message) error
 
-	// releasing is held from the choice of entries to remove until the result of the commit. Lanes share it, because they have
-	// different entries. queue.removing only serializes head.
-	releasing sync.RWMutex
+	// releasing is held from the choice of entries to remove until the result of the commit. Those that remove the entries
+	// of one mountpoint share it, and hold its slot in mountpoints. queue.removing only serializes head.
+	releasing   sync.RWMutex
+	mountpoints fair.Slots
 
 	config   ScheduleConfig
 	counter  uint32
@@ -326,8 +328,14 @@ func (s *Schedule) deletePage(after uint64, match func(*Entry) bool) (n int, las
 	if len(list) == 0 { // a search alone holds up no lane
 		return 0, last, nil
 	}
-	s.releasing.Lock()
-	defer s.releasing.Unlock()
+	mountpoint := strings.Clone(list[0].Message.Mountpoint)
+	if slices.ContainsFunc(list, func(e Entry) bool { return e.Message.Mountpoint != mountpoint }) {
+		s.releasing.Lock()
+		defer s.releasing.Unlock()
+	} else {
+		defer s.lockMountpoint(mountpoint)()
+		other = func(e Entry) bool { return e.Message.Mountpoint != mountpoint || !match(&e) }
+	}
 	list, err = s.page(list[0].Number-1, last, pageEntries, pageBytes) // some may have been released, and others added
 	if len(list) > 0 {
 		last = list[len(list)-1].Number
@@ -342,6 +350,16 @@ func (s *Schedule) deletePage(after uint64, match func(*Entry) bool) (n int, las
 		return 0, last, fmt.Errorf("spool %s: %w", s.name, err)
 	}
 	return len(list), last, nil
+}
+
+// lockMountpoint permits the caller to remove entries of one mountpoint, and holds up no other.
+func (s *Schedule) lockMountpoint(mountpoint string) (unlock func()) {
+	release, _ := s.mountpoints.Take(context.Background(), mountpoint, 1) // only the context could fail
+	s.releasing.RLock()
+	return func() {
+		s.releasing.RUnlock()
+		release()
+	}
 }
 
 // Purge deletes all entries, and returns their number, also after an error.

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/spool"
@@ -284,5 +286,31 @@ func TestRetainedLimitAppliesWhenDue(t *testing.T) {
 		if refused := b.Metrics.RetainRefused.Count(); refused < 20 || refused > 25 {
 			t.Errorf("%d of 30 are not retained", refused)
 		}
+	})
+}
+
+// TestDeleteDelaysNoOther: a deletion waits for a page of its own mountpoint that takes long, and others do not wait with it.
+func TestDeleteDelaysNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var published atomic.Bool
+		slow := broker.Interceptor{Prefix: "t/", Derive: func(topic string, _ func() *mqtt.Message) *mqtt.Message {
+			if published.Store(topic == "t/beta"); topic == "t/slow" {
+				<-time.After(10 * time.Second)
+			}
+			return nil
+		}}
+		b := start(t, brokertest.Options{Plugins: []broker.Plugin{brokertest.Services(map[string]broker.Service{"slow": {Interceptors: []broker.Interceptor{slow}}})}})
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
+		for topic, mountpoint := range map[string]string{"1/t/slow": "acme", "3600/late": "acme", "5/t/beta": "beta"} {
+			b.Inject(&mqtt.Message{Mountpoint: mountpoint, Topic: prefix + topic, QoS: mqtt.AtLeastOnce})
+		}
+		<-time.After(3 * time.Second)
+		time.AfterFunc(4*time.Second, func() {
+			if !published.Load() {
+				t.Error("the other tenant waits")
+			}
+		})
+		b.Admin("delayed delete topic=late --mountpoint=acme")
+		<-time.After(10 * time.Second)
 	})
 }
