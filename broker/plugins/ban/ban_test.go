@@ -265,7 +265,7 @@ func TestConnects_Window(t *testing.T) {
 	var x connects
 	c, now := new(hook.Client), time.Unix(1000, 0)
 	for i := range 100 { // three in each minute
-		if x.exceeds(now.Add(time.Duration(i)*20*time.Second), c, 3, time.Minute) {
+		if x.exceeds(now.Add(time.Duration(i)*20*time.Second), c, 3, time.Minute, 0) {
 			t.Fatalf("login %d exceeds the limit", i)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 // Bounds on the memory for flapping clients. Beyond them, further clients are not counted or not banned.
 const (
 	maxCounted     = 1_000_000
+	countedBytes   = 56
 	maxAutomatic   = 100_000
 	automaticBytes = 400 // of a ban without its names
 )
@@ -32,8 +33,9 @@ type window struct {
 
 var seed = maphash.MakeSeed()
 
-// exceeds counts a login, and reports whether it is beyond limit. The count then starts again.
-func (t *connects) exceeds(now time.Time, c *hook.Client, limit int, length time.Duration) bool {
+// exceeds counts a login, and reports whether it is beyond limit. The count then starts again. memory bounds the bytes for the
+// clients of one window; 0 = maxCounted clients.
+func (t *connects) exceeds(now time.Time, c *hook.Client, limit int, length time.Duration, memory int64) bool {
 	key := maphash.Comparable(seed, [...]string{c.Key.Mountpoint, c.Key.ClientID, c.Username})
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -43,7 +45,7 @@ func (t *connects) exceeds(now time.Time, c *hook.Client, limit int, length time
 	w, known := t.now[key]
 	if !known {
 		w = t.before[key]
-		if len(t.now) >= maxCounted {
+		if len(t.now) >= maxCounted || memory > 0 && int64(len(t.now))*countedBytes >= memory {
 			return false
 		}
 	}
@@ -63,7 +65,7 @@ func (t *connects) exceeds(now time.Time, c *hook.Client, limit int, length time
 // banned by sending its identifier.
 func (r *running) OnRegister(c *hook.Client, _ *hook.Properties) {
 	cfg, now := r.config.Load(), time.Now()
-	if cfg.MaxConnects == 0 || !r.connects.exceeds(now, c, cfg.MaxConnects, cfg.Window) {
+	if cfg.MaxConnects == 0 || !r.connects.exceeds(now, c, cfg.MaxConnects, cfg.Window, r.automatic.Capacity()) {
 		return
 	}
 	if _, automatic := r.bans.size(); automatic >= maxAutomatic {

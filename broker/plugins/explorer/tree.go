@@ -10,10 +10,11 @@ import (
 const (
 	// maxNodes is the size up to which traffic adds nodes anywhere. Up to maxNodes+reserve, nodes are added only for the levels
 	// that are being listed.
-	maxNodes = 10_000
-	reserve  = 5000
-	maxDepth = 32   // levels
-	maxTopic = 1024 // bytes
+	maxNodes  = 10_000
+	reserve   = 5000
+	maxDepth  = 32   // levels
+	maxTopic  = 1024 // bytes
+	maxWanted = 64   // bytes in node.wanted, which are not charged
 	// idleSeconds is the time without traffic after which a full tree forgets a node.
 	idleSeconds = 60
 )
@@ -155,9 +156,9 @@ func (t *tree) level(second int32, q *request) (topics []string, incomplete bool
 			return nil, true
 		}
 	}
-	n.wanted, n.allowance = strings.Clone(q.Prefix[cut:min(len(q.Prefix), cut+maxTopic+1)]), q.Limit
+	n.wanted, n.allowance = strings.Clone(q.Prefix[cut:min(len(q.Prefix), cut+maxWanted)]), q.Limit
 	for name, child := range n.children {
-		if child.messages == 0 || !strings.HasPrefix(name, n.wanted) {
+		if child.messages == 0 || !strings.HasPrefix(name, q.Prefix[cut:]) {
 			continue
 		}
 		if topic := q.Prefix[:cut] + name; q.After == nil || topic > *q.After {

@@ -137,6 +137,9 @@ type jwk struct {
 	N, E, X, Y              string
 }
 
+// maxKeys bounds the memory of a key set, and the time for a token that names no key.
+const maxKeys = 200
+
 // parseJWKS reads a JSON Web Key Set. It skips keys that it cannot use, and ignores those for encryption.
 //
 // Spec: RFC 7517 §5.
@@ -144,6 +147,9 @@ func parseJWKS(text []byte) (*keySet, error) {
 	var document struct{ Keys []json.RawMessage }
 	if json.Unmarshal(text, &document) != nil || document.Keys == nil {
 		return nil, errors.New(`not a JSON Web Key Set: want an object with the array "keys"`)
+	}
+	if len(document.Keys) > maxKeys {
+		return nil, fmt.Errorf("the JSON Web Key Set has %d keys; want at most %d", len(document.Keys), maxKeys)
 	}
 	s := &keySet{text: text}
 	for _, raw := range document.Keys {

@@ -99,6 +99,7 @@ func (m *member) consume(ctx context.Context) error {
 	client, err := kafka.NewClient(s.server, kgo.WithContext(lasting), kgo.ConsumerGroup(s.group), kgo.ConsumeTopics(s.topics...),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.SessionTimeout(sessionTimeout), kgo.RequestRetries(3),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxBytes(1<<20),
+		kgo.MaxDecompressBatchBytes(m.maxBatchBytes()),
 		kgo.FetchMaxWait(time.Second), kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { join() }))
 	if err != nil {
 		return err
@@ -119,6 +120,10 @@ func (m *member) consume(ctx context.Context) error {
 			return err
 		}
 		for _, e := range fetches.Errors() {
+			if large, is := errors.AsType[*kgo.ErrDecompressTooLarge](e.Err); is {
+				return fmt.Errorf("a batch in partition %d of %s has more than %d bytes after decompression; raise memory_limit, or skip it by setting the group's offset to %d",
+					large.Partition, large.Topic, m.maxBatchBytes(), large.NextOffset)
+			}
 			if !errors.Is(e.Err, context.DeadlineExceeded) {
 				return s.explain(e.Err)
 			}
@@ -133,6 +138,14 @@ func (m *member) consume(ctx context.Context) error {
 	return ctx.Err()
 }
 
+func (m *member) pool() *ledger.Pool { return m.node.MemoryPool("source_records", 16) }
+
+// maxBatchBytes returns the size that one of Kafka's record batches may have after decompression.
+func (m *member) maxBatchBytes() int {
+	const least, most = 16 << 20, 1 << 30
+	return int(min(max(cmp.Or(m.pool().Capacity(), most), least), most))
+}
+
 // batchSize keeps a batch so short that the rate limit of a tenant does not hold up a rebalance.
 func (m *member) batchSize() int {
 	if rate := int(m.host.Tenants().Of(m.source.settings.Mountpoint).Limits().MessageRate); rate > 0 {
@@ -143,7 +156,7 @@ func (m *member) batchSize() int {
 
 // deliver publishes records or stores them as dead letters, and then commits their offsets. lasting outlives ctx.
 func (m *member) deliver(ctx, lasting context.Context, client *kgo.Client, records []*kgo.Record) error {
-	hold := m.node.Ledger().Pool(ledger.Budget{Name: "source_records", Resource: ledger.Memory}).Hold(ledger.Mountpoint(m.source.settings.Mountpoint))
+	hold := m.pool().Hold(ledger.Mountpoint(m.source.settings.Mountpoint))
 	defer hold.Close()
 	entries, size := make([]spool.Entry, len(records)), client.BufferedFetchBytes()
 	for i, r := range records {

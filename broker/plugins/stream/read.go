@@ -112,7 +112,8 @@ func (p *plugin) export(ctx context.Context, w io.Writer, n *broker.Node, query 
 				continue
 			}
 			l := lineOf(x.entry)
-			if more := 2*(int64(out.Len())+admin.EscapedLen(l.Payload)+admin.EscapedLen(string(x.entry.Message.Properties))) - reserved; more > 0 {
+			size := admin.EscapedLen(x.entry.Message.Topic) + admin.EscapedLen(l.Payload) + admin.EscapedLen(string(x.entry.Message.Properties))
+			if more := 2*(int64(out.Len())+size) - reserved; more > 0 {
 				if err = admin.Reserve(ctx, more); err != nil {
 					break
 				}

@@ -107,7 +107,11 @@ func (s service) answer(ctx context.Context, c *hook.Client, payload []byte) []r
 	if !ok {
 		return []response{{Command: unknownCommand, Error: "Invalid/missing commands"}}
 	}
-	responses := []response{}
+	const responseBytes = 384 // of a response without data, and of its encoding
+	if err := admin.Reserve(ctx, responseBytes*int64(len(entries))); err != nil {
+		return []response{{Command: unknownCommand, Error: err.Error()}}
+	}
+	responses := make([]response, 0, len(entries))
 	for _, entry := range entries {
 		o, isObject := newObject(entry)
 		name := o.optional("command", "command")

@@ -16,6 +16,7 @@ import (
 	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/broker/tasks"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // spoolName returns the name of a queue's spool and service, which is also the prefix of its settings.
@@ -142,7 +143,8 @@ func (p *part) subscribe(c *hook.Client, settings *active) (broker.FeedReader, e
 		p.pool = started
 		defer q.pools.Go(func() { started.run(q.ctx) })
 	}
-	x := &subscriber{pool: p.pool, id: rand.Uint64(), client: c, clientID: c.Key.ClientID, settings: settings, wake: make(chan struct{}, 1),
+	x := &subscriber{pool: p.pool, id: rand.Uint64(), client: c, clientID: logs.Shorten(c.Key.ClientID, maxQuotedID), settings: settings,
+		wake: make(chan struct{}, 1),
 		jobs: map[uint64]*delivery{}, memory: memory, messages: q.host.FeedMessages().Hold(c.Principal)}
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()

@@ -25,7 +25,7 @@ type subscriber struct {
 	pool     *pool
 	id       uint64
 	client   *hook.Client
-	clientID string
+	clientID string        // shortened to maxQuotedID
 	settings *active       // under which it was authorized
 	wake     chan struct{} // for Next
 	memory   *ledger.Hold  // subscriberBytes
@@ -172,3 +172,6 @@ func (x *subscriber) Close() {
 	delete(p.subscribers, x.id)
 	p.vacated = time.Now()
 }
+
+// maxQuotedID is how many bytes of a client identifier are in the reason of a failure, of which each job has a copy.
+const maxQuotedID = 64

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
@@ -84,6 +85,7 @@ func (s *server) Write(ctx context.Context, records []*target.Record) error {
 	if err := s.send(ctx, lines); err != nil {
 		return err
 	}
+	lines = slices.Clone(lines) // rejected records may have left much capacity
 	s.recent, s.recentBytes = append(s.recent, batch{lines, time.Now()}), s.recentBytes+len(lines)
 	for len(s.recent) > 1 && (time.Since(s.recent[0].sent) > replayWindow || s.recentBytes > maxReplay) {
 		s.recentBytes -= len(s.recent[0].lines)
