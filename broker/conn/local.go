@@ -205,6 +205,9 @@ func (c *Local) Login(ctx context.Context, as Credentials) error {
 	if v := c.srv.refuseNames(info); v != nil {
 		return c.refuseLogin(*v)
 	}
+	if !c.srv.hasRoomForPrincipal(info) {
+		return c.refuseLogin(tenantMemoryFull)
+	}
 	c.rate, c.policy = inputLimits(c.cfg, mod)
 	if v := c.srv.MayUseSession(&reg); v.Decision != hook.OK {
 		c.srv.Metrics.ClientNotOwner.Inc(1)

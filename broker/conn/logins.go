@@ -326,13 +326,12 @@ func (in *reader) reserveSlot(now time.Time) bool {
 	srv, info, account := in.conn.srv, in.conn.info, in.conn.account()
 	switch tenant := ledger.Mountpoint(info.Key.Mountpoint); {
 	case tenant.IsZero():
-	case account == nil || in.conn.listener.InProcess || srv.replacedFootprint(info) >= in.conn.footprint():
+	case account == nil || in.conn.listener.InProcess || srv.replacedFootprint(info) >= in.conn.footprint() && srv.hasRoomForPrincipal(info):
 		srv.connections.Charge(tenant, 1)
 		srv.connectionMemory.Charge(registry.Payer(info), in.conn.footprint())
-	case srv.connectionMemory.Reserve(registry.Payer(info), in.conn.footprint()) != nil:
+	case !srv.hasRoomForPrincipal(info) || srv.connectionMemory.Reserve(registry.Payer(info), in.conn.footprint()) != nil:
 		account.ConnectionsRefused.Add(1)
-		in.conn.refuse(now, hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage,
-			Reason: "the tenant or its user has reached its share of memory_limit (see ledger show); close connections, or raise the limit"})
+		in.conn.refuse(now, tenantMemoryFull)
 		return false
 	case srv.exemptFromTenantLimit(in.conn.listener, info):
 		srv.connections.Charge(tenant, 1)
@@ -343,6 +342,9 @@ func (in *reader) reserveSlot(now time.Time) bool {
 		return false
 	}
 	srv.slots(in.conn.listener).Charge(registry.Payer(info), 1)
+	if account != nil {
+		in.conn.limitSocket()
+	}
 	cl := in.conn.lock()
 	defer in.conn.unlock(cl)
 	if in.conn.ended {

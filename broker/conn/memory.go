@@ -291,6 +291,7 @@ func (c *Conn) Buffered(size func([]byte) int) int {
 		n += suspendedBytes * len(fs.active)
 	}
 	if c.pending != nil && c.pending.jobs != nil {
+		n += min(1, len(c.pending.jobs.list)) * goroutineBytes
 		for i := range c.pending.jobs.list {
 			n += itemBytes + len(c.pending.jobs.list[i].sub.Filter)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
 // ChargeTo opens the server's pools in a ledger. It must be called after Ledger.LimitTenants, and before the first connection.
@@ -58,6 +59,15 @@ func (l *Listener) connectionBytes() int64 {
 // footprint returns the bytes of an authenticated client in Server.connectionMemory.
 func (c *Conn) footprint() int64 {
 	return c.listener.connectionBytes() + int64(len(c.info.Key.ClientID)+len(c.info.Username))
+}
+
+var tenantMemoryFull = hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage,
+	Reason: "the tenant or its user has reached its share of memory_limit (see ledger show); close connections, or raise the limit"}
+
+// hasRoomForPrincipal reports whether a client's principal is charged already, or its tenant may have another one. A principal stays in
+// memory as long as any of its messages is stored, which cannot always be refused.
+func (s *Server) hasRoomForPrincipal(c *hook.Client) bool {
+	return !s.Registry.Overdrawn(c.Key.Mountpoint) || s.ledger.TenantMemory().UsedBy(registry.Payer(c)) > 0
 }
 
 // ListenerMemory implements listener.Memory.

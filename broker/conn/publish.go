@@ -90,6 +90,9 @@ func (in *reader) matchAhead(input []byte) {
 		in.counts.matchedAhead--
 		return
 	}
+	if in.conn.account() != nil { // each result could be as large as all of the tenant's subscriptions
+		return
+	}
 	var topics [router.MaxAhead]string
 	if found := packet.Topics(input, topics[:]); found > 1 {
 		in.conn.srv.Router.MatchAhead(in.conn.info.Key.Mountpoint, topics[:found], &in.batch)

@@ -247,6 +247,10 @@ func (in *reader) runTasks() {
 	for len(in.tasks) > 0 {
 		f := in.tasks[0]
 		in.tasks = in.tasks[1:]
+		if len(c.srv.Tenants.All()) > 0 { // the task may wait, and is not charged for what the reader has done before
+			in.batch.Shrink()
+			in.replies = nil
+		}
 		in.runTask(f)
 		done++
 	}

@@ -25,6 +25,7 @@ type reservation struct {
 	watch   *pressure.Watch
 	wake    func() // called when a request that had to wait is granted
 	owner   mqtt.Principal
+	party   mqtt.Principal // of owner; set by request
 	cost    int64
 	granted atomic.Bool
 	arrived atomic.Int64 // bytes since the last check for stalled senders
@@ -49,6 +50,7 @@ type reservations struct {
 
 // request queues r, and grants it at once if there is room.
 func (rs *reservations) request(r *reservation) {
+	r.party = rs.ledger.Party(r.owner)
 	rs.mu.Lock()
 	if rs.granted == nil {
 		rs.granted = map[*reservation]struct{}{}
@@ -99,7 +101,7 @@ func (rs *reservations) grant(budget int64) (ready []*reservation) {
 		if budget > 0 {
 			r.cost = max(1, min(r.cost, budget/2))
 		}
-		switch party := rs.ledger.Party(r.owner); {
+		switch party := r.party; {
 		case budget == 0:
 		case full || fullParties[party]:
 			return false
@@ -132,12 +134,12 @@ func (rs *reservations) closeStalled() {
 		starved, starvedIn := false, map[mqtt.Principal]bool{} // a party has nothing; a user within a party has nothing
 		for _, r := range rs.waiting {
 			if rs.pool.UsedBy(r.owner) == 0 {
-				starved, starvedIn[rs.ledger.Party(r.owner)] = starved || rs.pool.UsedByParty(r.owner) == 0, true
+				starved, starvedIn[r.party] = starved || rs.pool.UsedByParty(r.owner) == 0, true
 			}
 		}
 		for r := range rs.granted {
 			least := int64(minProgress)
-			if starved || starvedIn[rs.ledger.Party(r.owner)] {
+			if starved || starvedIn[r.party] {
 				least = max(least, r.cost/maxChecks)
 			}
 			if r.arrived.Swap(0) < least && r.checked && r.conn != nil {

@@ -102,7 +102,11 @@ func (c *Conn) sendRetained() {
 	var p retainedPage
 	var b store.Batch
 	for most := retainPage; ; most = nextPageSize(p.list) {
-		if a := c.account(); overcommitted(a, 0) {
+		a := c.account()
+		if a != nil { // all of its connections may be waiting for a turn
+			p.list, b.Ops = nil, nil
+		}
+		if overcommitted(a, 0) {
 			_ = whenCommitted(context.Background(), a, func() {}) // only the context could fail
 		}
 		job, ok := c.nextRetainJob()

@@ -82,9 +82,11 @@ type Server struct {
 	// over WebSocket.
 	Connected, ConnectedWS atomic.Int64
 
-	reservedIDs      sync.Map // of struct{}, by mqtt.SessionKey: see Reserve
-	openTopics       sync.Map // of map[string][]string, by owner: see OpenTopics
-	waitingWills     sync.Map // of chan struct{}, by mqtt.SessionKey: see WaitingWill
+	reservedIDs      sync.Map       // of struct{}, by mqtt.SessionKey: see Reserve
+	openTopics       sync.Map       // of map[string][]string, by owner: see OpenTopics
+	watchesSockets   atomic.Bool    // a call of shedSockets is pending
+	fullSockets      map[string]int // by tenant, consecutive checks above socketAllowance; owned by that call
+	waitingWills     sync.Map       // of chan struct{}, by mqtt.SessionKey: see WaitingWill
 	feeds            atomic.Pointer[map[string]Feed]
 	partials         partials
 	epochs           epochs

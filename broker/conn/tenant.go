@@ -209,8 +209,9 @@ func (c *Conn) awaitsTenant(now time.Time, first byte) bool {
 	}
 	t := packet.Type(first >> 4)
 	commits := t == packet.TypePublish || t == packet.TypeSubscribe || t == packet.TypeUnsubscribe
-	frees := t == packet.TypePuback || t == packet.TypePubcomp // the next message may be refused, and stored for another member
-	waits := commits && overcommitted(a, 0) || frees && a.FarBehind()
+	// Acknowledgements are stored too, and the next message may be refused and stored for another member.
+	acks := t == packet.TypePuback || t == packet.TypePubrec || t == packet.TypePubrel || t == packet.TypePubcomp
+	waits := commits && overcommitted(a, 0) || acks && a.FarBehind()
 	if !waits && (commits || t == packet.TypeAuth) && c.srv.overworked(a) && c.reservation() == nil {
 		waits, pause = true, workPause
 	}

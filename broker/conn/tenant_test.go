@@ -402,3 +402,44 @@ func TestTenant_RefusedFiltersShareOneRecord(t *testing.T) {
 		}
 	})
 }
+
+func TestTenant_ReleasesWaitForCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := withTenant(t, brokertest.Options{})
+		c, _ := b.Connect(packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60})
+		b.Tenants.Of("acme").Uncommitted.Add(1 << 30)
+		c.Send(&packet.Pubrel{Ack: packet.Ack{PacketID: 1}})
+		c.Silent(time.Second)
+		b.Tenants.Of("acme").Uncommitted.Add(-1 << 30)
+		brokertest.Next[*packet.Pubcomp](c)
+	})
+}
+
+// TestTenant_OverdraftAdmitsNoNewPrincipal: its name could stay in memory with a message that needs no further room.
+func TestTenant_OverdraftAdmitsNoNewPrincipal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := withTenant(t, brokertest.Options{Pressure: pressure.NewFixed(0, 1<<30)})
+		b.Ledger.TenantMemory().Charge(ledger.Mountpoint("acme"), 1<<30)
+		if _, ack := b.TryConnect(packet.Connect{ClientID: "c", CleanStart: true}); ack != nil {
+			t.Errorf("got %+v", ack)
+		}
+	})
+}
+
+// TestTenant_ParsedWillWaits: an interceptor may take long for it, and a connection ends on a goroutine that others need.
+func TestTenant_ParsedWillWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var parsed atomic.Bool
+		parser := broker.Interceptor{Prefix: "p/", Derive: func(string, func() *mqtt.Message) *mqtt.Message { parsed.Store(true); return nil }}
+		b := withTenant(t, brokertest.Options{Plugins: []broker.Plugin{brokertest.Services(map[string]broker.Service{
+			"parser": {Interceptors: []broker.Interceptor{parser}}})}})
+		c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true, Will: &packet.Will{Topic: "p/death"}})
+		occupy(&b.Tenants.Of("acme").Wills, 3*time.Second)
+		c.Close()
+		for _, want := range []bool{false, true} {
+			if <-time.After(2 * time.Second); parsed.Load() != want {
+				t.Errorf("parsed = %v", !want)
+			}
+		}
+	})
+}

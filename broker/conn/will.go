@@ -12,12 +12,15 @@ import (
 const wideWill = 100
 
 // unlessWillWaits calls publish for the will of a client, unless its tenant is short of time, or short of commits for its many
-// receivers, or an earlier one is waiting.
+// receivers, or an earlier one is waiting. A tenant's will also waits if a plugin parses it, which may take long.
 func (s *Server) unlessWillWaits(key mqtt.SessionKey, m *mqtt.Message, publish func()) {
 	if s.WaitingWill(key) != nil {
 		return
 	}
 	a := s.Tenants.Of(m.Mountpoint)
+	if a != nil && s.Router.Derives(m.Topic) {
+		return
+	}
 	a.IfTimeLeft(func() {
 		if a == nil || a.WaitingWills.Load() == 0 && !overcommitted(a, -maxUncommitted) || s.Router.Candidates(m, new(router.Batch)) < wideWill {
 			publish()

@@ -235,6 +235,9 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 	serve := func(nc engine.NetConn, p listener.Peer) {
 		peer := &hook.Client{Peer: p.Remote, Username: p.Identity, HasUser: p.Identity != "", Proven: p.Identity != "",
 			Key: mqtt.SessionKey{ClientID: p.ClientID}, Listener: settings.At(p.Local, p.Cert)}
+		if p.Cert != nil && len(ls.server.Tenants.All()) > 0 {
+			peer.Listener.CertBytes = listener.CertificateBytes(p.Cert)
+		}
 		since := p.Since
 		ls.engine.Add(nc, func(ec engine.Conn) engine.Handler { return conn.New(ls.server, settings, ec, peer, since) })
 	}

@@ -142,6 +142,7 @@ type ListenerInfo struct {
 	Addr       netip.AddrPort
 	Forward    bool // forward_connection_opts
 	Cert       *x509.Certificate
+	CertBytes  int // memory of Cert; 0 in a broker without tenants
 	// CertFingerprint stands in for Cert when the connection is gone, see Client.Fingerprint.
 	CertFingerprint string
 	// CertNames stands in for the names of Cert in a recorded event.

@@ -165,8 +165,10 @@ func (w *window) shrink() {
 	}
 }
 
-// Shrink frees the capacity that a past burst has left in the queue and among the messages in flight. The ledger does not count it.
+// Shrink frees the capacity that a past burst has left in the queue and among the messages in flight, and the messages of the backlog
+// that were kept until their commit. The ledger counts neither.
 func (s *State) Shrink() {
+	s.backlog.visible()
 	s.window.shrink()
 	s.Queue.Shrink()
 }

@@ -200,7 +200,10 @@ func (p *Pool) Charge(who mqtt.Principal, n int64) {
 func (p *Pool) Release(who mqtt.Principal, n int64) { p.Charge(who, -n) }
 
 func (p *Pool) add(who mqtt.Principal, n int64) {
+	rows := len(p.principals)
+	addTo(p.principals, who, n)
 	if mountpoint := who.Identity().Mountpoint; mountpoint != "" {
+		n += p.chargeRows(who, int64(len(p.principals)-rows))
 		p.overdraw(mountpoint, n)
 		addTo(p.tenants, mountpoint, n)
 		if parent := p.parent(mountpoint); parent != nil {
@@ -211,7 +214,6 @@ func (p *Pool) add(who mqtt.Principal, n int64) {
 		}
 	}
 	p.total.Add(n)
-	addTo(p.principals, who, n)
 }
 
 func addTo[K comparable](rows map[K]int64, key K, n int64) {

@@ -134,7 +134,7 @@ func TestTenantMemory(t *testing.T) {
 	for i := range 3 {
 		pools = append(pools, l.Pool(Budget{Name: fmt.Sprint(i), Resource: Memory, Limit: func() int64 { return all * 3 / 4 }}))
 	}
-	greedy := user("a", 0)
+	greedy := user("a", "") // only a name has a charge of its own
 	for i, want := range []error{ErrUserShare, ErrTenantMemory, ErrTenantMemory} {
 		if err := fill(t, pools[i], greedy); !errors.Is(err, want) {
 			t.Errorf("pool %d: %v, want %v", i, err, want)
@@ -160,12 +160,12 @@ func TestOverdraft_CostsOthersNoRoom(t *testing.T) {
 	l := &Ledger{IsTenant: func(string) bool { return true }}
 	l.LimitTenants(func() int64 { return 30_000 })
 	p, all := l.Pool(Budget{Resource: Memory, Limit: func() int64 { return 10_000 }}), l.TenantMemory()
-	p.Charge(user("c", 0), 2000)
-	p.Charge(user("a", 0), 20_000)
+	p.Charge(Mountpoint("c"), 2000)
+	p.Charge(Mountpoint("a"), 20_000)
 	if n := all.Overdraft("a"); n != 20_000-7200 || p.Check(user("a", 1), 1) == nil {
 		t.Errorf("the overdraft is %d, or the tenant gets more", n)
 	}
-	if _ = fill(t, p, user("b", 0)); p.UsedIn("b") != 800*81/100 {
+	if _ = fill(t, p, Mountpoint("b")); p.UsedIn("b") != 800*81/100 {
 		t.Errorf("the other tenant gets %d", p.UsedIn("b"))
 	}
 	if p.ReleaseAll(); p.overdrawn != 0 || all.overdrawn != 0 {
@@ -180,10 +180,34 @@ func TestReplicatedMemory(t *testing.T) {
 	pool := func(name string) *Pool { return l.Pool(Budget{Name: name, Resource: Memory}) }
 	pool("records").Replicated().Charge(Mountpoint("a"), 5000)
 	p := pool("retained").Replicated()
-	if err := fill(t, p, user("a", 0)); !errors.Is(err, ErrReplicatedMemory) || p.Used() != 4000 {
+	if err := fill(t, p, user("a", 0)); !errors.Is(err, ErrReplicatedMemory) || p.Used() != 4000-principalBytes-1 {
 		t.Errorf("%v after %d", err, p.Used())
 	}
 	if err := errors.Join(p.Reserve(user("b", 0), 800), pool("local").Reserve(user("a", 0), 10_000)); err != nil {
 		t.Error(err)
+	}
+}
+
+// TestTenantMemory_CountsPrincipals: a byte of a deleted user keeps its name in memory.
+func TestTenantMemory_CountsPrincipals(t *testing.T) {
+	l := &Ledger{IsTenant: func(string) bool { return true }}
+	l.LimitTenants(func() int64 { return 3_000_000 })
+	l.LimitReplicated()
+	p, users := l.Pool(Budget{Resource: Memory}).Replicated(), 0
+	for p.Reserve(user("a", users), 100) == nil {
+		users++
+	}
+	if int64(users*principalBytes) > l.ReplicatedMemory().Capacity() {
+		t.Errorf("%d users fit", users)
+	}
+	if p.ReleaseAll(); l.TenantMemory().Used()+l.ReplicatedMemory().Used() != 0 {
+		t.Error("their charges stay")
+	}
+	disk := l.Pool(Budget{Name: "disk", Resource: Disk})
+	if disk.Charge(user("a", 0), 1); l.TenantMemory().UsedIn("a") < principalBytes {
+		t.Error("the owner of data on disk is not charged")
+	}
+	if disk.ReleaseAll(); l.TenantMemory().Used() != 0 {
+		t.Error("its charge stays")
 	}
 }

@@ -45,6 +45,25 @@ func (p *Pool) parent(mountpoint string) *Pool {
 	return p.ledger.tenantMemory
 }
 
+// About the memory of a principal without its name (the identity and its interning), and of its row in a pool.
+const (
+	principalBytes = 400
+	rowBytes       = 32
+)
+
+// chargeRows accounts for a principal itself, which lives as long as anything that it owns. rows is 1 if it is new in the pool, and -1 if
+// it has left it. The result is added to the charges of its mountpoint. Called with mu held.
+func (p *Pool) chargeRows(who mqtt.Principal, rows int64) int64 {
+	switch name, all := who.Identity().Name, p.ledger.tenantMemory; {
+	case rows == 0 || name == "" || all == nil:
+	case p == all || p == p.ledger.replicated:
+		return rows * int64(principalBytes+len(name))
+	case p.Budget().Resource == Disk:
+		all.Charge(who, rows*rowBytes)
+	}
+	return 0
+}
+
 // parentRefuses reports whether TenantMemory has no room for n more bytes of a principal in this pool.
 func (p *Pool) parentRefuses(who mqtt.Principal, mountpoint string, n int64) bool {
 	parent := p.parent(mountpoint)

@@ -41,6 +41,17 @@ func resident() int64 { return statusBytes("VmRSS", "VmSwap") }
 // residentFiles returns the part of that which Go's own limit does not count: the program and mapped files.
 func residentFiles() int64 { return statusBytes("RssFile", "RssShmem") }
 
+// SocketMemory returns the bytes that the kernel uses for the buffers of all TCP sockets of the machine, and whether that is known.
+func SocketMemory() (bytes int64, known bool) {
+	for line := range lines("/proc/self/net/sockstat") {
+		if _, value, found := strings.Cut(line, " mem "); found && strings.HasPrefix(line, "TCP:") {
+			pages, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
+			return pages * int64(syscall.Getpagesize()), err == nil
+		}
+	}
+	return 0, false
+}
+
 // statusBytes returns the sum of some fields of the process's status.
 func statusBytes(fields ...string) (n int64) {
 	for line := range lines("/proc/self/status") {

@@ -16,3 +16,6 @@ func diskSpace(string) (free, size int64, err error) {
 }
 
 func residentFiles() int64 { return 0 }
+
+// SocketMemory is not known on this system.
+func SocketMemory() (bytes int64, known bool) { return 0, false }

@@ -177,9 +177,9 @@ const maxChunk = 16
 // the payloads of its whole chunk in memory, also after they were deleted from the store.
 const maxChunked = 512
 
-// next returns memory for the message of e.
-func (l *messageAllocator) next(e *entry) *mqtt.Message {
-	if e.bytes() > maxChunked {
+// next returns memory for the message of e. A tenant would not be charged for the rest of a chunk, so only the default mountpoint has them.
+func (l *messageAllocator) next(mountpoint string, e *entry) *mqtt.Message {
+	if mountpoint != "" || e.bytes() > maxChunked {
 		return new(mqtt.Message)
 	}
 	if len(l.free) == 0 {

@@ -89,7 +89,7 @@ func (sp *space) pageLocked(now time.Time, filter, from string, cursor Cursor, l
 				if more = len(dst) == full; more {
 					return false
 				}
-				m := made.next(e)
+				m := made.next(sp.mountpoint, e)
 				e.message(sp.mountpoint, m)
 				dst = append(dst, m)
 			}
@@ -157,7 +157,7 @@ func (s *Store) scan(cursor Cursor, limit int, dst []*mqtt.Message, in func(*spa
 				return false
 			}
 			if want(e) {
-				m := made.next(e)
+				m := made.next(sp.mountpoint, e)
 				e.message(sp.mountpoint, m)
 				dst = append(dst, m)
 			}

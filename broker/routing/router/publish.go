@@ -42,6 +42,13 @@ type Batch struct {
 	onDelivery func(Subscriber, mqtt.Delivery)
 }
 
+// Shrink frees the memory that the batch keeps for its next messages, which grows with the receivers of earlier ones. It must
+// have been submitted and flushed.
+func (b *Batch) Shrink() {
+	b.Store.Ops = nil
+	*b = Batch{Store: b.Store, Connection: b.Connection, policy: b.policy}
+}
+
 // Deliveries returns the number of deliveries in the batch so far.
 func (b *Batch) Deliveries() int { return int(b.counts.deliveries) }
 

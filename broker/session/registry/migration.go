@@ -271,8 +271,8 @@ type arriving struct {
 	ending  bool // items must stay, since the store is being read
 }
 
-// manyArriving is how many messages are kept in memory for an arriving session, if the store has them.
-const manyArriving = 1000
+// arrivingBytes is how much an arriving session takes before it leaves committed messages to the store.
+const arrivingBytes = 64 << 10
 
 // fits reports whether the session takes one more message.
 func (a *arriving) fits(size int, l queue.Limits) bool {
@@ -280,8 +280,8 @@ func (a *arriving) fits(size int, l queue.Limits) bool {
 }
 
 func (a *arriving) keep(it mqtt.Queued) outcome {
-	for len(a.items) >= manyArriving && !a.ending && !a.items[0].Ticket.Pending() {
-		a.items = a.items[1:]
+	for len(a.items) > 0 && a.bytes > arrivingBytes && !a.ending && !a.items[0].Ticket.Pending() {
+		a.items[0], a.items = mqtt.Queued{}, a.items[1:]
 		a.counted++
 	}
 	a.items, a.bytes = append(a.items, it), a.bytes+it.Message.Size()

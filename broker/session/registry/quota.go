@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/session"
@@ -46,9 +47,17 @@ var errManyGroups = errors.New("registry: the messages of very many share groups
 func (c *Client) footprint() int64 {
 	n := c.st.Bytes() + willBytes(c.will) + c.tracked().Bytes() + int64(c.st.Grants.Bytes())
 	if c.st.Persistent() {
-		n += sessionBytes + int64(len(c.key.ClientID)+len(c.st.Principal.Username()))
+		n += sessionBytes + int64(len(c.key.ClientID)+len(c.st.Principal.Username())) + certBytes(c.info)
 	}
 	return n
+}
+
+// certBytes returns the charge for the certificate of a persistent session, which keeps that of its last connection. c may be nil.
+func certBytes(c *hook.Client) int64 {
+	if c == nil || c.Key.Mountpoint == "" {
+		return 0
+	}
+	return int64(c.Through().CertBytes)
 }
 
 // willBytes returns the memory of a will, which may be nil.
@@ -169,7 +178,7 @@ func (r *Registry) mayConnect(n *Connection, c *Client) error {
 	var more int64
 	exists := c != nil && !c.dead && c.st != nil
 	if n.Expiry > 0 && !(exists && c.st.Persistent()) {
-		more = sessionBytes
+		more = sessionBytes + certBytes(n.Info)
 	}
 	strict := n.Expiry > 0 && r.Overdrawn(n.Info.Key.Mountpoint) // what outlasts the connection adds up over all sessions
 	if size := willBytes(n.Will); (size > smallMessage || strict && n.Will != nil && n.Will.Delay > 0) && !(exists && size <= willBytes(c.will)) {
@@ -177,6 +186,10 @@ func (r *Registry) mayConnect(n *Connection, c *Client) error {
 	}
 	if size := n.Info.Grants().Bytes(); (size > smallMessage || strict) && !(exists && size <= c.st.Grants.Bytes()) {
 		more += int64(size)
+	}
+	const ordinaryCert = 8 << 10 // a restored session has lost its certificate, and must be able to get it back
+	if strict && exists {
+		more += max(0, certBytes(n.Info)-max(ordinaryCert, certBytes(c.info)))
 	}
 	if more == 0 {
 		return nil

@@ -81,6 +81,12 @@ type Postponer interface {
 	Postpone(f interface{ Flush(now time.Time) }, divided bool) bool
 }
 
+// Socket is implemented by a Conn that may have a socket of the operating system.
+type Socket interface {
+	// Control calls f with the descriptor, if there is an open one. f must not block or keep it.
+	Control(f func(fd int))
+}
+
 // NetConn has the methods of net.Conn that an engine needs.
 type NetConn interface {
 	Read(p []byte) (int, error)

@@ -53,6 +53,11 @@ func (e *handshake) receivedTLS(n int) error {
 	return e.received(n)
 }
 
+// CertificateBytes returns about the memory of a parsed certificate.
+func CertificateBytes(c *x509.Certificate) int {
+	return 2*len(c.Raw) + referencedBytes(reflect.ValueOf(c))
+}
+
 // checkChainSize returns an error if a client's certificates, which its connection keeps, need more than maxChain once they are parsed.
 func checkChainSize(chain [][]byte) error {
 	size := 0
@@ -61,7 +66,7 @@ func checkChainSize(chain [][]byte) error {
 		if err != nil {
 			return err
 		}
-		size += 2*len(raw) + referencedBytes(reflect.ValueOf(c))
+		size += CertificateBytes(c)
 	}
 	if size > maxChain {
 		return fmt.Errorf("the client's %d certificates need %d bytes of memory, and %d are allowed; it should send fewer, or ones with fewer names", len(chain), size, maxChain)

@@ -384,6 +384,53 @@ func deadSink(filter string) []string {
 
 // floods need thousands of connections or much time.
 var floods = []resource{
+	{name: "last message of each backlog", exhaust: func(x *tenant) bool {
+		const sessions = 400
+		for i := range sessions {
+			c, err := x.connect(packet.Connect{SessionExpiry: 3600, ReceiveMaximum: 1})
+			x.check(err)
+			x.check(c.subscribe("all", fmt.Sprint("t/", i)))
+		}
+		c := x.client()
+		for range 40 {
+			x.check(c.publish("all", noise[:largePayload], false))
+		}
+		for i := range sessions {
+			x.check(c.publish(fmt.Sprint("t/", i), noise, false))
+		}
+		return true
+	}},
+	{name: "socket buffers", exhaust: func(x *tenant) bool {
+		for range 1500 {
+			x.check(x.client().subscribe("t"))
+		}
+		c := x.client()
+		for range 5 {
+			x.check(c.Send(&packet.Publish{Topic: "t", Payload: noise[:largePayload]}))
+		}
+		return timetest.Until(time.Minute, func() bool { return x.counted("connections_shed") > 0 })
+	}},
+	{name: "logins that wait after a wide message", exhaust: func(x *tenant) bool {
+		levels := strings.NewReplacer("0", "a/", "1", "+/")
+		for range 300 {
+			c := x.client()
+			for i := range 128 {
+				x.check(c.exchange(&packet.Subscribe{PacketID: 1, SubscriptionID: uint32(1 + i),
+					Topics: []packet.TopicFilter{{Filter: levels.Replace(fmt.Sprintf("%07bt", i))}}}))
+			}
+			go c.discard()
+		}
+		c := x.client()
+		for range 300 {
+			x.check(errors.Join(c.Send(&packet.Publish{Topic: "a/a/a/a/a/a/a/t"}), c.publish("t", nil, false)))
+			nc, err := net.Dial("tcp", x.broker.Ready["tcp.acme"])
+			x.check(err)
+			x.t.Cleanup(func() { _ = nc.Close() })
+			x.check(client.New(nc, mqtt.V5).Send(&packet.Connect{Version: mqtt.V5, ClientID: "guess", HasUsername: true, Username: x.user,
+				HasPassword: true, Password: []byte(rand.Text())}))
+		}
+		return true
+	}},
 	{name: "packets that wait for a turn", exhaust: func(x *tenant) bool {
 		const topic = "$CONTROL/dynamic-security/v1"
 		x.check(x.do("user/import", "source", "user "+x.user+"\ntopic "+topic+"/#\n"))

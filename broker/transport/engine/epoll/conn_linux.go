@@ -192,6 +192,15 @@ func (c *conn) Wake() {
 // HungUp implements engine.Conn.
 func (c *conn) HungUp() bool { return c.hungUp.Load() }
 
+// Control implements engine.Socket.
+func (c *conn) Control(f func(fd int)) {
+	c.out.Lock()
+	defer c.out.Unlock()
+	if c.fd >= 0 {
+		f(int(c.fd))
+	}
+}
+
 // Close implements engine.Conn.
 func (c *conn) Close(err error) {
 	c.mu.Lock()

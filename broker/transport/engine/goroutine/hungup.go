@@ -11,7 +11,7 @@ func (c *conn) HungUp() bool {
 	if own, has := innermost(c.nc).(interface{ HungUp() bool }); has {
 		return own.HungUp()
 	}
-	return socketHungUp(c.nc)
+	return c.socketHungUp()
 }
 
 // innermost returns the connection below TLS and other layers.

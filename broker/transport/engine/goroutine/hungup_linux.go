@@ -3,24 +3,23 @@ package goroutine
 import (
 	"encoding/binary"
 	"syscall"
-
-	"github.com/lunemq/lunemq/broker/transport/engine"
 )
 
+// Control implements engine.Socket.
+func (c *conn) Control(f func(fd int)) {
+	if sc := socketOf(c.nc); sc != nil {
+		if raw, err := sc.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { f(int(fd)) }) // it fails if the socket is closed
+		}
+	}
+}
+
 // socketHungUp reports whether the peer has closed. The system knows that before all input is read.
-func socketHungUp(nc engine.NetConn) bool {
-	sc := socketOf(nc)
-	if sc == nil {
-		return false
-	}
-	raw, err := sc.SyscallConn()
-	ended := false
-	if err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			info, err := syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_INFO)
-			ended = err == nil && peerClosed[binary.NativeEndian.AppendUint32(nil, uint32(info))[0]]
-		})
-	}
+func (c *conn) socketHungUp() (ended bool) {
+	c.Control(func(fd int) {
+		info, err := syscall.GetsockoptInt(fd, syscall.IPPROTO_TCP, syscall.TCP_INFO)
+		ended = err == nil && peerClosed[binary.NativeEndian.AppendUint32(nil, uint32(info))[0]]
+	})
 	return ended
 }
 

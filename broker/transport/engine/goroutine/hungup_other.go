@@ -2,7 +2,5 @@
 
 package goroutine
 
-import "github.com/lunemq/lunemq/broker/transport/engine"
-
 // socketHungUp returns false. On this system a close is noticed only after all input is read.
-func socketHungUp(engine.NetConn) bool { return false }
+func (*conn) socketHungUp() bool { return false }

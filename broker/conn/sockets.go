@@ -1,0 +1,90 @@
+package conn
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/broker/transport/engine"
+	"github.com/lunemq/lunemq/broker/transport/socket"
+)
+
+// The kernel's socket buffers are outside memory_limit, but all clients share their limit (tcp_mem, or that of the cgroup).
+const (
+	maxUnsent    = 64 << 10 // bytes in the socket of a tenant's client
+	socketsEvery = time.Second
+	socketsGrace = 5 // checks for which a tenant may exceed socketAllowance, for example with a broadcast
+)
+
+// socketAllowance returns the bytes of output that the sockets of a tenant may hold together.
+func socketAllowance(memoryLimit int64) int64 { return max(memoryLimit/16, min(memoryLimit/4, 64<<20)) }
+
+// control calls f with the connection's socket, if it has one.
+func (c *Conn) control(f func(fd int)) {
+	if s, is := c.ec.(engine.Socket); is {
+		s.Control(f)
+	}
+}
+
+// limitSocket is called for a tenant's client, once it is charged to Server.connectionMemory.
+func (c *Conn) limitSocket() {
+	c.control(func(fd int) {
+		socket.LimitUnsent(fd, maxUnsent)
+		c.srv.watchSockets()
+	})
+}
+
+// watchSockets has shedSockets called regularly, as long as tenants have connections.
+func (s *Server) watchSockets() {
+	if s.connectionMemory.Used() > 0 && !s.watchesSockets.Swap(true) {
+		time.AfterFunc(socketsEvery, func() {
+			s.shedSockets()
+			s.watchesSockets.Store(false)
+			s.watchSockets()
+		})
+	}
+}
+
+// shedSockets closes the connections with the fullest sockets, until each tenant is within socketAllowance.
+func (s *Server) shedSockets() {
+	before := s.fullSockets
+	s.fullSockets = map[string]int{}
+	_, limit := s.Pressure.Memory()
+	allowance := socketAllowance(limit)
+	if all, known := pressure.SocketMemory(); limit <= 0 || known && all <= allowance {
+		return
+	}
+	var list []holder
+	s.Registry.Each(func(cl *registry.Client) bool {
+		if s.Tenants.Of(cl.Key().Mountpoint) == nil {
+			return true
+		}
+		cl.Lock()
+		c, _ := cl.Connection().(*Conn)
+		cl.Unlock()
+		if c != nil {
+			c.control(func(fd int) {
+				if n := socket.Output(fd); n > 0 {
+					list = append(list, holder{conn: c, bytes: n})
+				}
+			})
+		}
+		return true
+	})
+	slices.SortFunc(list, func(a, b holder) int { return cmp.Compare(a.bytes, b.bytes) })
+	held := map[string]int64{}
+	for _, h := range list {
+		tenant := h.conn.info.Key.Mountpoint
+		held[tenant] += int64(h.bytes)
+		if held[tenant] <= allowance {
+			continue
+		}
+		s.fullSockets[tenant] = before[tenant] + 1
+		if before[tenant] >= socketsGrace {
+			h.conn.control(socket.ResetOnClose)
+			h.conn.shed(time.Now(), "the clients of this tenant leave more output unread than their share of memory_limit")
+		}
+	}
+}

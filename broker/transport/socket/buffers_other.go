@@ -1,0 +1,12 @@
+//go:build !linux
+
+package socket
+
+// LimitUnsent does nothing on this system.
+func LimitUnsent(fd, bytes int) {}
+
+// Output returns 0 on this system.
+func Output(fd int) int { return 0 }
+
+// ResetOnClose does nothing on this system.
+func ResetOnClose(fd int) {}
