@@ -17,6 +17,7 @@ type peer struct {
 	has                 []LogMark       // of its last digest; nil = none on this connection
 	digestDue           bool            // a full digest follows the records; ahead of them it would cause a Want
 	wantsReply          bool            // that digest requests a reply
+	congested           bool
 }
 
 // stream is where the peer is in an own log.
@@ -120,11 +121,22 @@ func (t *Table) Pending(n Node) bool {
 	return false
 }
 
-// Streamed returns the number up to which Outgoing has returned a log of this node for all peers that are ready for it.
+// SetCongested records whether gossip has held up other traffic to a peer. That ends with the link.
+func (t *Table) SetCongested(n Node, is bool) {
+	if p := t.peers[n]; p != nil {
+		p.congested = is
+	}
+}
+
+// Streamed returns the number up to which Outgoing has returned a log of this node for all peers that are ready for it, or 0 while
+// one of them is congested.
 func (t *Table) Streamed(l Log) Seq {
 	upTo := ^Seq(0)
 	for _, p := range t.peers {
 		if c := p.streams[l]; c != nil && c.ready {
+			if p.congested {
+				return 0
+			}
 			upTo = min(upTo, c.at)
 		}
 	}

@@ -17,6 +17,13 @@ const (
 	leastWindow = 64 << 10 // of one of the others, whatever the rest have
 )
 
+// windowBytes returns what a frame with so many messages counts in a window. It depends only on the frame, so the receiver returns
+// exactly the credit that the sender has spent.
+func windowBytes(body, messages int) int64 {
+	const structures = 128 // of a decoded message
+	return int64(body + messages*structures)
+}
+
 // channel has the messages of one mountpoint to and from a peer. Guarded by the peer's lock.
 type channel struct {
 	peer       *Peer  // immutable
@@ -26,9 +33,10 @@ type channel struct {
 	marking sync.Mutex
 
 	out       *stream.Outbox[*outgoing]
-	inTransit int64 // bytes sent on the present link for which no credit has come; 0 for the default mountpoint
+	inTransit int64 // bytes sent on the present link for which no credit has come
 	fences    []fence
-	ticking   bool // a call of tick is pending
+	progress  chan struct{} // closed by the next passFences; nil = not awaited
+	ticking   bool          // a call of tick is pending
 
 	in       *stream.Inbox
 	credit   int64             // bytes from the present link that are done, and not granted again yet
@@ -64,7 +72,7 @@ type storedChannel struct {
 func (p *Peer) addChannel(mountpoint string, stored *storedChannel) *channel {
 	n, payer := p.node, ledger.Mountpoint(mountpoint)
 	limits := stream.Config{SpillAfter: n.Config.SpillAfter, SpillLimit: int64(n.Config.SpillLimit), Numbers: &p.numbers,
-		Log: p.pools.handoff.Hold(payer)}
+		Log: p.pools.handoff.Hold(payer), Essential: func(x any) bool { return addressOf(x.(*outgoing).d.Share).Kind == Control }}
 	if mountpoint != "" {
 		limits.Queue = p.pools.unsent.Hold(payer)
 		limits.Overhead = func(x any) int { return x.(*outgoing).overhead() }
@@ -85,7 +93,7 @@ func (p *Peer) addChannel(mountpoint string, stored *storedChannel) *channel {
 		p.conn.link.Wake()
 	}
 	if p.takes {
-		ch.out.Up(time.Now(), [2]membership.Seq{}, window)
+		ch.out.Up(time.Now(), [2]membership.Seq{})
 	}
 	p.byMountpoint[mountpoint], p.channels = ch, append(p.channels, ch)
 	return ch
@@ -106,23 +114,24 @@ func (ch *channel) schedule() {
 
 // next returns about room bytes of messages for the link, if the channel's window is open.
 func (ch *channel) next(room int) []item {
+	limit := int64(namedWindow)
 	if ch.mountpoint == "" {
-		return ch.out.Next(room)
+		limit = window
+	} else if ch.peer.inTransit >= window {
+		limit = leastWindow
 	}
-	if ch.inTransit >= namedWindow || ch.inTransit >= leastWindow && ch.peer.inTransit >= window {
+	if ch.inTransit >= limit {
 		return nil
 	}
-	list := ch.out.Next(room)
-	for i := range list {
-		ch.addInTransit(int64(list[i].Size))
-	}
-	return list
+	return ch.out.Next(room)
 }
 
 func (ch *channel) addInTransit(bytes int64) {
-	bytes = max(bytes, -ch.inTransit) // only the receiver counts messages with the Address Control
+	bytes = max(bytes, -ch.inTransit) // credit may come after Detach
 	ch.inTransit += bytes
-	ch.peer.inTransit += bytes
+	if ch.mountpoint != "" {
+		ch.peer.inTransit += bytes
+	}
 }
 
 // owesCredit reports whether credit is to be sent. Channels that share a window keep none back.
@@ -133,6 +142,10 @@ func (ch *channel) owesCredit() bool {
 // passFences calls the functions that are due. Later fences have greater marks. Called without the lock.
 func (ch *channel) passFences() {
 	ch.peer.mu.Lock()
+	if ch.progress != nil {
+		close(ch.progress)
+		ch.progress = nil
+	}
 	n := 0
 	for n < len(ch.fences) && ch.out.Done(ch.fences[n].marks) {
 		n++

@@ -40,6 +40,7 @@ type writer struct {
 	lastID     uint64    // of the last message
 	buffers    []*[]byte // of the bursts in the present batch
 	head       []byte    // scratch
+	congestion congestion
 }
 
 // Fill implements link.User.
@@ -71,7 +72,7 @@ func (c *conn) Fill(l *link.Link, b *link.Batch) {
 		}
 		b.Add(link.Open, body, nil)
 	}
-	spare := 0
+	spare, free := 0, b.Room()
 	if len(p.turns) > 0 { // the pages of streams and work queues must not displace all messages
 		spare = b.Room() / 2
 	}
@@ -92,6 +93,9 @@ func (c *conn) Fill(l *link.Link, b *link.Batch) {
 		}
 	}
 	p.turns = slices.Delete(p.turns, 0, done)
+	if w.congestion.addOthers(free, b.Room() == 0) {
+		l.Wake() // for fillGossip
+	}
 }
 
 // addTurn adds the acknowledgements of a channel, its credit, and about room bytes of its messages. It reports whether
@@ -115,7 +119,7 @@ func (w *writer) addTurn(b *link.Batch, now time.Time, ch *channel, room int) (m
 	list := ch.next(room)
 	for i := range list {
 		w.switchTo(b, ch)
-		w.addMessage(b, now, &list[i])
+		ch.addInTransit(w.addMessage(b, now, &list[i]))
 	}
 	return len(list) > 0
 }
@@ -128,25 +132,29 @@ func (w *writer) switchTo(b *link.Batch, ch *channel) {
 	}
 }
 
-// fillGossip adds gossip to a batch, and reports whether that was all. opens says that Open is to follow.
+// fillGossip adds gossip to a batch, and reports whether that was all and has left room. opens says that Open is to follow.
 func (c *conn) fillGossip(b *link.Batch) (all, opens bool) {
 	p, t := c.writer.p, c.writer.p.links.Table
 	t.Lock()
 	defer t.Unlock()
+	added := 0
 	add := func() {
 		for _, m := range t.Outgoing(p.ID) {
 			if _, is := m.(*gossip.Digest); is { // the peer forgets deletions by it, and would have to resend its log after a crash
 				t.Save()
 			}
-			b.Add(link.Gossip, gossip.Append(nil, m), nil)
+			body := gossip.Append(nil, m)
+			b.Add(link.Gossip, body, nil)
+			added += len(body)
 		}
-		t.ReleaseSent()
 	}
-	for t.Pending(p.ID) {
-		if b.Room() == 0 {
-			return false, false
-		}
+	for t.Pending(p.ID) && b.Room() > 0 {
 		add()
+	}
+	t.SetCongested(p.ID, c.writer.congestion.addGossip(added, b.Room() == 0))
+	t.ReleaseSent()
+	if b.Room() == 0 {
+		return false, false
 	}
 	p.mu.Lock()
 	if by := c.openBy; !by.IsZero() && (t.Current(p.ID) && !p.links.Hold() || !time.Now().Before(by)) {
@@ -160,11 +168,11 @@ func (c *conn) fillGossip(b *link.Batch) (all, opens bool) {
 	return true, opens
 }
 
-// addMessage adds a message, or a burst, to a batch.
-func (w *writer) addMessage(b *link.Batch, now time.Time, x *item) {
-	if x.Message.burst != nil {
+// addMessage adds a message, or a burst, to a batch, and returns its windowBytes.
+func (w *writer) addMessage(b *link.Batch, now time.Time, x *item) int64 {
+	if run := x.Message.burst; run != nil {
 		w.addBurst(b, now, x.Message)
-		return
+		return windowBytes(len(w.head)+len(run.Packets), run.Count)
 	}
 	m := x.Message.m
 	var publisher string
@@ -176,10 +184,11 @@ func (w *writer) addMessage(b *link.Batch, now time.Time, x *item) {
 	w.head = appendMessage(w.head[:0], now, m, &x.Message.d, publisher, &w.lastID)
 	if x.Seq != 0 {
 		b.AddNumbered(link.Publish1+link.Kind(x.Class), x.Seq, w.head, m.Payload)
-		return
+	} else {
+		b.Add(link.Publish0, w.head, m.Payload)
+		w.p.node.Metrics.DeliveriesHandedOver.Inc(1)
 	}
-	b.Add(link.Publish0, w.head, m.Payload)
-	w.p.node.Metrics.DeliveriesHandedOver.Inc(1)
+	return windowBytes(len(w.head)+len(m.Payload), 1)
 }
 
 // addBurst adds the messages of a burst as they came from the publisher:
@@ -241,7 +250,6 @@ func (c *conn) Receive(_ *link.Link, f link.Frame) error {
 	case link.Credit:
 		n, ch := int64(r.Uvarint()), c.reader.intake().channel
 		p.mu.Lock()
-		ch.out.Grant(n)
 		ch.addInTransit(-n)
 		ch.schedule()
 		p.mu.Unlock()
@@ -265,7 +273,7 @@ func (c *conn) open(marks map[string][2]membership.Seq) {
 	if is {
 		p.takes = true
 		for i, ch := range all {
-			awaited[i], logged[i] = ch.out.Up(time.Now(), marks[ch.mountpoint], window)
+			awaited[i], logged[i] = ch.out.Up(time.Now(), marks[ch.mountpoint])
 			ch.schedule()
 		}
 	}

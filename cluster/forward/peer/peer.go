@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"encoding/binary"
 	"maps"
 	"slices"
@@ -56,7 +57,7 @@ type Peer struct {
 	byMountpoint map[string]*channel
 	turns        []*channel        // those that may have something to send, the next one first
 	numbers      [2]membership.Seq // see stream.Config.Numbers
-	inTransit    int64             // sum of all channels
+	inTransit    int64             // sum of the channels of named mountpoints
 	conn         *conn             // nil = there is no link
 	attached     int               // number of links so far
 	takes        bool              // the other side has sent Open
@@ -302,6 +303,27 @@ func (p *Peer) AfterIn(mountpoint string, f func()) {
 	ch.passFences()
 }
 
+// AwaitIn waits for what AfterIn does, or returns the error of ctx. A caller that gives up leaves nothing behind.
+func (p *Peer) AwaitIn(ctx context.Context, mountpoint string) error {
+	p.mu.Lock()
+	ch, marks := p.channelLocked(mountpoint), p.numbers
+	for !ch.out.Done(marks) {
+		if ch.progress == nil {
+			ch.progress = make(chan struct{})
+		}
+		progress := ch.progress
+		p.mu.Unlock()
+		select {
+		case <-progress:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		p.mu.Lock()
+	}
+	p.mu.Unlock()
+	return nil
+}
+
 // Attach returns the user of a link that has opened.
 func (p *Peer) Attach(l *link.Link) link.User {
 	now := time.Now()
@@ -364,10 +386,11 @@ func (p *Peer) Remove(last *store.Batch, take func(m *mqtt.Message, to Address, 
 		})
 	}
 	p.mu.Unlock()
-	for page := range slices.Chunk(list, maxBatch) {
+	for len(list) > 0 {
 		b := router.Batch{Store: store.Batch{Admitted: true}} // it removes as much as it adds
 		var flushes []func()
-		for _, x := range page {
+		for count := 0; len(list) > 0 && count < maxBatch && len(b.Store.Ops) < turnDeliveries; count, list = count+1, list[1:] {
+			x := list[0]
 			b.Store.Add(store.Op{Kind: store.Complete, Key: p.logs[x.Class], Entry: store.Entry{Queued: mqtt.Queued{Number: uint64(x.Seq)}}})
 			m := *x.Message.m
 			m.QoS, m.Retain = x.Message.d.QoS, x.Message.d.Retain
@@ -384,11 +407,14 @@ func (p *Peer) Remove(last *store.Batch, take func(m *mqtt.Message, to Address, 
 			shared := []mqtt.Queued{{Message: &m, Delivery: d}}
 			flushes = append(flushes, p.node.Registry.Migrations().PassOnShared(now, mqtt.SessionKey{Mountpoint: m.Mountpoint}, shared, &b.Store))
 		}
+		stored := make(chan struct{})
+		b.Store.Then(func(error) { close(stored) })
 		b.Submit(p.node.Router, p.node.Store, p.node.Committed)
 		b.Flush(now, p.node.Router)
 		for _, flush := range flushes {
 			flush()
 		}
+		<-stored // a message can become one for each session of that node
 	}
 	last.DropRecord(format.NodeName(format.Peer, p.ID))
 	for _, key := range p.logs {

@@ -89,7 +89,7 @@ func (r *reader) message(f link.Frame) error {
 	if err != nil {
 		return err
 	}
-	a := arrival{received: x}
+	a := arrival{received: x, body: len(f.Body)}
 	if f.Kind != link.Publish0 {
 		a.number = numbered{stream.Class(f.Kind - link.Publish1), f.Seq}
 	}
@@ -126,7 +126,7 @@ func (r *reader) burst(body []byte) error {
 	}
 	run.ID, x.m.Origin, x.m.Received = x.m.ID, r.p.origin, r.stamp
 	r.topic, r.lastID = x.m.Topic, r.lastID+uint64(run.Count-1)
-	return r.take(arrival{received: x, burst: &run})
+	return r.take(arrival{received: x, burst: &run, body: len(body)})
 }
 
 // take routes an arrival of the default mountpoint, and collects any other for its channel.

@@ -40,14 +40,15 @@ type arrival struct {
 	received
 	number numbered      // zero for QoS 0
 	burst  *packet.Burst // of which m is the template; nil = m alone
+	body   int           // bytes of its frame; of a burst that is cut, they count with the last part
 }
 
 // size returns the bytes that the sender has counted.
 func (a *arrival) size() int64 {
 	if a.burst != nil {
-		return int64(a.burst.Count*a.m.Size() + a.burst.PayloadSize())
+		return windowBytes(a.body, a.burst.Count)
 	}
-	return int64(a.m.Size())
+	return windowBytes(a.body, 1)
 }
 
 // numbered names a message of a stream.

@@ -177,11 +177,7 @@ func (p *Peer) DeliverViaHandoff(now time.Time, m *mqtt.Message, d mqtt.Delivery
 func (p *Peer) Pass(now time.Time, to Address, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
 	p.node.Metrics.DeliveriesMade.Inc(1)
 	d = mqtt.Delivery{QoS: d.QoS, Retain: d.Retain, Persistent: true, Share: to.share()}
-	size := m.Size() + to.excessBytes()
-	if to.Kind == Control {
-		size = 0
-	}
-	p.pushLogged(now, &outgoing{m: m, d: d}, stream.QoS2, size, b)
+	p.pushLogged(now, &outgoing{m: m, d: d}, stream.QoS2, m.Size()+to.excessBytes(), b)
 }
 
 func (p *Peer) pushLogged(now time.Time, x *outgoing, k stream.Class, size int, b *store.Batch) {

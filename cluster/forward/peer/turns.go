@@ -68,7 +68,7 @@ func (p *Peer) routeParcels(ch *channel) {
 // routeBatch routes and commits the first arrivals, and returns the others. matches is scratch.
 func (r *intake) routeBatch(list []arrival, matches *router.Batch) []arrival {
 	n, now := r.p.node, time.Now()
-	for count := 0; len(list) > 0 && count < maxBatch && r.batch.Deliveries() < turnDeliveries; count++ {
+	for count := 0; len(list) > 0 && count < maxBatch && max(r.batch.Deliveries(), len(r.batch.Store.Ops)) < turnDeliveries; count++ {
 		a := list[0]
 		if a.burst != nil {
 			a.burst = new(a.burst.Cut(1 + turnDeliveries/max(1, n.Router.Fanout(a.m, matches))))
@@ -77,6 +77,8 @@ func (r *intake) routeBatch(list []arrival, matches *router.Batch) []arrival {
 		r.batch.OncePerSession = a.m.QoS > mqtt.AtMostOnce && a.share == nil && n.ExceedsFanout(a.m, matches)
 		if a.burst == nil || list[0].burst.Count == 0 {
 			list[0], list = arrival{}, list[1:]
+		} else {
+			a.body = 0
 		}
 		if err := r.route(now, a); err != nil {
 			r.conn.link.End(err)

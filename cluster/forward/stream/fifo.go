@@ -19,9 +19,15 @@ func (q *fifo[T]) drop(n int) {
 	}
 }
 
+// keptItems is the capacity that a fifo keeps however few items it has.
+const keptItems = 16 << 10
+
 // set replaces what is queued by a prefix of the slice's own memory.
 func (q *fifo[T]) set(items []T) {
 	clear(q.all[len(items):])
+	if cap(items) > keptItems && len(items) < cap(items)/4 {
+		items = append([]T(nil), items...)
+	}
 	q.all, q.head = items, 0
 }
 

@@ -30,6 +30,8 @@ type Config struct {
 	Overhead func(message any) int
 	// Fits, if set, reports whether the disk has room for a message with so many bytes in Log.
 	Fits func(message any, bytes int64) bool
+	// Essential, if set, reports whether a message goes into the log whatever the limits.
+	Essential func(message any) bool
 	// Numbers has the last number of each class, for outboxes that share a log and a lock; nil = the outbox has its own.
 	Numbers *[2]membership.Seq
 }
@@ -89,7 +91,6 @@ type Outbox[M any] struct {
 	spilled int                    // QoS 1 items there
 	spills  bool                   // QoS 1 messages go into the log
 	moved   time.Time              // when the peer last acknowledged a QoS 1 message
-	credit  int64                  // bytes the peer still takes
 	up      bool
 	turn    int
 }
@@ -127,16 +128,17 @@ func (o *Outbox[M]) enter(x *Item[M], s state) {
 
 // reserveLog reserves room in the log, and reports whether there was any.
 func (o *Outbox[M]) reserveLog(x *Item[M]) bool {
-	if x.Size == 0 {
+	bytes := o.charge(x)
+	if o.c.Essential != nil && o.c.Essential(x.Message) {
+		o.c.Log.Charge(bytes)
 		return true
 	}
-	bytes := o.charge(x)
 	return o.logSize+int64(x.Size) <= o.c.SpillLimit && (o.c.Fits == nil || o.c.Fits(x.Message, bytes)) && o.c.Log.Reserve(bytes) == nil
 }
 
 // charge returns the bytes of an item in Config.Log.
 func (o *Outbox[M]) charge(x *Item[M]) int64 {
-	if x.Size == 0 || o.c.Overhead == nil {
+	if o.c.Overhead == nil {
 		return int64(x.Size)
 	}
 	return int64(x.Size + o.c.Overhead(x.Message))
@@ -279,9 +281,8 @@ func (o *Outbox[M]) Tick(now time.Time) (log, dropped []Item[M], next time.Time)
 }
 
 // Up records that the link is open, and returns the result of Acknowledged for the peer's marks.
-// credit is the number of bytes that the peer accepts.
-func (o *Outbox[M]) Up(now time.Time, marks [2]membership.Seq, credit int64) (awaited, trimmed []Item[M]) {
-	o.up, o.credit = true, credit
+func (o *Outbox[M]) Up(now time.Time, marks [2]membership.Seq) (awaited, trimmed []Item[M]) {
+	o.up = true
 	for k := range classes {
 		s, t := o.Acknowledged(now, k, marks[k])
 		awaited, trimmed = append(awaited, s...), append(trimmed, t...)
@@ -301,7 +302,7 @@ func (o *Outbox[M]) relax() {
 // Down records that the link is closed, and spills as Tick does, so that no publisher waits for the
 // link. It also returns the unsent QoS 0 messages.
 func (o *Outbox[M]) Down() (log, dropped, unsent []Item[M]) {
-	o.up, o.credit = false, 0
+	o.up = false
 	o.sent = [classes]int{}
 	unsent = slices.Clone(o.zero.items())
 	o.zero.drop(len(unsent))
@@ -348,16 +349,13 @@ func (o *Outbox[M]) Done(marks [2]membership.Seq) bool {
 	return true
 }
 
-// Grant adds to the bytes that the peer takes.
-func (o *Outbox[M]) Grant(bytes int64) { o.credit += bytes }
-
 // Next returns about room bytes of items to write to the link, each class and QoS 0 in order. A QoS 2
 // item waits for its commit.
 func (o *Outbox[M]) Next(room int) (out []Item[M]) {
 	if !o.up {
 		return nil
 	}
-	for idle := 0; idle <= int(classes) && room > 0 && o.credit > 0; o.turn = (o.turn + 1) % int(classes+1) {
+	for idle := 0; idle <= int(classes) && room > 0; o.turn = (o.turn + 1) % int(classes+1) {
 		x, ok := o.take(o.turn)
 		if !ok {
 			idle++
@@ -366,7 +364,6 @@ func (o *Outbox[M]) Next(room int) (out []Item[M]) {
 		idle = 0
 		out = append(out, x)
 		room -= x.Size
-		o.credit -= int64(x.Size)
 	}
 	return out
 }

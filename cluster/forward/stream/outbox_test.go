@@ -22,7 +22,7 @@ func TestOutbox_Bounds(t *testing.T) {
 	push(0, 1, DropDown)
 	a := push(1, 70, Log)
 	push(2, 60, DropFull)
-	o.Up(now, [2]membership.Seq{}, 1000)
+	o.Up(now, [2]membership.Seq{})
 	push(0, 60, Queued)
 	push(0, 60, DropFull)
 	push(1, 60, DropFull) // behind much that is in the log
@@ -46,7 +46,7 @@ func TestOutbox_Bounds(t *testing.T) {
 func TestOutbox_Busy(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	o := NewOutbox[string](Config{SpillAfter: time.Second, QueueLimit: 400}, 1, nil)
-	o.Up(now, [2]membership.Seq{}, 1000)
+	o.Up(now, [2]membership.Seq{})
 	push := func(want Verdict) (s membership.Seq) {
 		t.Helper()
 		s, got := o.Push(now, "m", 1, 10)
@@ -91,7 +91,7 @@ func TestOutbox_Busy(t *testing.T) {
 func TestOutbox_PushLogged(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	o := NewOutbox[string](Config{SpillAfter: time.Second}, 1, nil)
-	o.Up(now, [2]membership.Seq{}, 1000)
+	o.Up(now, [2]membership.Seq{})
 	o.Push(now, "first", 1, 10)
 	now = now.Add(time.Second / 2)
 	if _, v := o.PushLogged(now, "logged", QoS1, 10); v != Log {
@@ -113,25 +113,6 @@ func TestOutbox_PushLogged(t *testing.T) {
 	}
 }
 
-// TestOutbox_Credit: nothing is sent that the peer does not take.
-func TestOutbox_Credit(t *testing.T) {
-	o := NewOutbox[int](Config{}, 1, nil)
-	o.Up(time.Time{}, [2]membership.Seq{}, 100)
-	for i := range 10 {
-		o.Push(time.Time{}, i, 1, 50)
-	}
-	if got := len(o.Next(1 << 20)); got != 2 {
-		t.Errorf("with credit for two: got %d", got)
-	}
-	o.Grant(60)
-	if got := len(o.Next(1 << 20)); got != 2 {
-		t.Errorf("with credit for two more: got %d", got)
-	}
-	if got := o.Next(1 << 20); got != nil {
-		t.Errorf("without credit: got %v", got)
-	}
-}
-
 func TestInbox_Malformed(t *testing.T) {
 	b := NewInbox([2]membership.Seq{})
 	for _, x := range []struct {
@@ -146,7 +127,7 @@ func TestInbox_Malformed(t *testing.T) {
 
 func BenchmarkOutbox(b *testing.B) {
 	o := NewOutbox[int](Config{}, 1, nil)
-	o.Up(time.Time{}, [2]membership.Seq{}, 1<<60)
+	o.Up(time.Time{}, [2]membership.Seq{})
 	b.ReportAllocs()
 	for i := range b.N {
 		o.Push(time.Time{}, i, 1, 128)

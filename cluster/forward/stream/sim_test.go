@@ -139,7 +139,7 @@ func (w *world) open() {
 	w.up = true
 	w.covered["open"]++
 	w.there, w.back = nil, nil
-	w.trim(w.out.Up(w.now, w.in.Marks(), 2000))
+	w.trim(w.out.Up(w.now, w.in.Marks()))
 }
 
 func (w *world) cut() {
@@ -210,7 +210,6 @@ func (w *world) step(t *testing.T) {
 
 // arrive takes an item at the receiver.
 func (w *world) arrive(t *testing.T, x Item[int]) {
-	w.out.Grant(int64(x.Size))
 	if x.Seq != 0 {
 		fresh, err := w.in.Received(x.Class, x.Seq)
 		if err != nil {

@@ -80,11 +80,7 @@ func (t *Takers) ask(ctx context.Context, p *peer.Peer, q takersRequest) (a take
 	case !p.Up():
 		return a
 	}
-	arrived := make(chan struct{})
-	p.AfterIn(q.Mountpoint, func() { close(arrived) })
-	select {
-	case <-arrived:
-	case <-ctx.Done():
+	if p.AwaitIn(ctx, q.Mountpoint) != nil {
 		return busy
 	}
 	if t.calls.Call(ctx, p.ID, call.Takers, wire.Marshal(q), func(part []byte) error { return wire.Unmarshal(part, &a) }) != nil {

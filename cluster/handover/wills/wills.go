@@ -237,11 +237,8 @@ func (w *Wills) awaitPeers(ctx context.Context, mountpoint string) {
 		if s := p.Status(); s.LinkIncarnation == 0 || s.Takes && time.Since(s.Heard) > silentAfter {
 			continue
 		}
-		done := make(chan struct{})
-		p.AfterIn(mountpoint, func() { close(done) })
-		select {
-		case <-done:
-		case <-ctx.Done():
+		if p.AwaitIn(ctx, mountpoint) != nil {
+			return
 		}
 	}
 }

@@ -93,7 +93,7 @@ func (c *core) load(id membership.Node, mark []byte, fresh uint64) (*group, erro
 		ElectionTick: c.failover, HeartbeatTick: heartbeat,
 		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
 		AsyncStorageWrites: true, // committed entries are applied only when they are on this disk
-		MaxSizePerMsg:      maxEntry, MaxCommittedSizePerReady: 4 * maxEntry, MaxInflightMsgs: 16,
+		MaxSizePerMsg:      maxEntry, MaxCommittedSizePerReady: 4 * maxEntry, MaxInflightMsgs: 16, MaxInflightBytes: 16 * maxEntry,
 	})
 	return g, err
 }
