@@ -105,6 +105,12 @@ func (m *Machine) Subscribed(client string) []Effect {
 	for _, f := range s.Former {
 		m.send(s, f.Node, Message{Type: Subscribed, ID: f.ID})
 	}
+	return m.Restart(client)
+}
+
+// Restart has the node that wants a session ask for it again, unless the migration is decided.
+func (m *Machine) Restart(client string) []Effect {
+	s := m.get(client)
 	if s.leaving.from != 0 {
 		m.restart(s, s.leaving)
 		m.abort(s)

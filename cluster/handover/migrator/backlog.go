@@ -136,6 +136,7 @@ func (s *session) release(holder migration.Former, upTo uint64, ended bool, b *s
 
 // fetchBacklog fetches the backlog page by page, until it is complete or the session has gone.
 func (s *session) fetchBacklog() {
+	defer s.migrator.HoldMemory(s.name, goroutineBytes).Close()
 	m := s.migrator
 	var failing outage
 	var polls retry.Backoff

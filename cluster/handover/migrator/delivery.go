@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
@@ -49,9 +50,34 @@ func (s *session) Queued(it mqtt.Queued) {
 	s.locked(func() {
 		if s.recordingDeliveries && it.Number != 0 {
 			s.last.Queued = it
-			s.recorded = append(s.recorded, s.last)
+			s.record(s.last)
 		}
 	})
+}
+
+// recordedBytes is about the memory of a recordedDelivery without its message.
+const recordedBytes = 200
+
+// record keeps a delivery for the next owner. If a tenant has no room for it, the migration starts again, and copies these messages
+// with the queue. Called with the lock held.
+func (s *session) record(x recordedDelivery) {
+	m := s.migrator
+	if s.recordedMemory == nil && m.node.Registry.Tenants.Of(s.key.Mountpoint) != nil {
+		s.recordedMemory = m.recording.Hold(ledger.Mountpoint(s.key.Mountpoint))
+	}
+	s.recorded = append(s.recorded, x)
+	if size := int64(x.Message.Size() + recordedBytes); s.recordedMemory.Size()+size <= smallQueue { // ordinary traffic always fits
+		s.recordedMemory.Charge(size)
+	} else if s.recordedMemory.Reserve(size) != nil {
+		m.applyEffects(s.name, m.machine.Restart(s.name))
+	}
+}
+
+// stopRecording returns the recorded deliveries, and forgets them. Called with the lock held.
+func (s *session) stopRecording() (recorded []recordedDelivery) {
+	s.recordedMemory.Close()
+	recorded, s.recorded, s.recordedMemory, s.recordingDeliveries = s.recorded, nil, nil, false
+	return recorded
 }
 
 // Busy implements registry.Transit.

@@ -12,6 +12,7 @@
 //	remainder.go an earlier owner stores that rest
 //	delivery.go  which deliveries of messages count, and which are passed on
 //	order.go     members switch to the new owner, and their messages keep their order
+//	formers.go   earlier owners learn of changed subscriptions meanwhile
 //	replace.go   sessions that lose to a later generation, see package recovery
 //	orphans.go   messages for the sessions of a removed node
 //	records.go   what a restart needs

@@ -60,7 +60,7 @@ func (w *worker) leave(st *step) {
 		var recorded []recordedDelivery
 		var p forwardHeader
 		w.session.locked(func() {
-			recorded, p.generation, w.session.recordingDeliveries, w.session.recorded = w.session.recorded, w.session.generation, false, nil
+			recorded, p.generation = w.session.stopRecording(), w.session.generation
 		})
 		for i := range recorded {
 			if n := &recorded[i]; n.Queued.Number > st.Message.Number {
@@ -80,27 +80,19 @@ func (w *worker) leave(st *step) {
 	for _, it := range stranded { // not under the client's lock
 		m.drop(now, w.session.name, forwardHeader{}.of(it.Delivery), it.Message, &w.batch)
 	}
-	w.session.former, w.session.attached = former, false
+	w.session.former, w.session.attached, w.session.subsEpoch = former, false, 0
 	w.report(err)
 }
 
-// notifyFormers has earlier owners learn the present subscriptions.
-func (w *worker) notifyFormers() {
-	w.session.locked(func() {
-		w.session.subscribed = false
-		if w.migrator.machine.Owns(w.session.name) {
-			w.migrator.applyEffects(w.session.name, w.migrator.machine.Subscribed(w.session.name))
-		}
-	})
-}
-
-// resubscribe gives the subscriber for a session that has left the subscriptions that the session has by now.
-func (w *worker) resubscribe(body []byte) {
-	r := format.Read(body)
+// resubscribe gives the subscriber for a session that has left the subscriptions that the session has by now. The Number of
+// msg is the epoch of its sender's ownership record: the message of a later owner may have overtaken it.
+func (w *worker) resubscribe(msg *migration.Message) {
+	r := format.Read(msg.Payload().Session)
 	subs := r.Session(w.session.key).Subscriptions
-	if w.session.former == nil || r.End() != nil {
+	if w.session.former == nil || r.End() != nil || msg.Number < w.session.subsEpoch {
 		return
 	}
+	w.session.subsEpoch = msg.Number
 	kept := map[mqtt.Share]bool{}
 	for _, sub := range subs {
 		kept[mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}] = true

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/cluster/forward/members"
@@ -43,6 +44,8 @@ type Migrator struct {
 	transfers  *transfer.Transfers
 	copying    transfer.Turns // of large queues
 	forwarding transfer.Turns // of a tenant's remainders
+	memory     *ledger.Pool   // see HoldMemory
+	recording  *ledger.Pool   // of session.recorded
 	stopping   atomic.Bool
 	revision   atomic.Int64 // of the membership that the state machine has
 	holds      atomic.Int64 // sessions that were replaced, and still take messages
@@ -50,6 +53,8 @@ type Migrator struct {
 	mu       sync.Mutex
 	machine  *migration.Machine
 	sessions map[string]*session // those that are migrating, or have migrated recently
+	marks    map[markKey]bool    // those that wait, see beginMark
+	notices  map[noticeKey]*notice
 	storms   map[transfer.Lane]*storm
 	windows  map[transfer.Lane]window
 	// remainders has the backlogs that this node stores for sessions that have left, by the ID of the migration.
@@ -68,8 +73,9 @@ type Migrator struct {
 func New(n *local.Node, tb *table.Table, peers *members.Members, calls *call.Calls, transfers *transfer.Transfers) (*Migrator, error) {
 	m := &Migrator{node: n, table: tb, members: peers, calls: calls, transfers: transfers, sessions: map[string]*session{},
 		storms: map[transfer.Lane]*storm{}, windows: map[transfer.Lane]window{}, admitted: map[string]chan struct{}{},
-		remainders: map[uint64]*remainder{}, orphans: map[string][]*remainder{},
-		appended: uint64(membership.FirstSeq(n.Incarnation))}
+		remainders: map[uint64]*remainder{}, orphans: map[string][]*remainder{}, notices: map[noticeKey]*notice{},
+		appended: uint64(membership.FirstSeq(n.Incarnation)), marks: map[markKey]bool{},
+		memory: n.MemoryPool("migrations", 8), recording: n.MemoryPool("migration_messages", 8)}
 	records, err := readRecords(n)
 	if err != nil {
 		return nil, err
@@ -87,6 +93,20 @@ func New(n *local.Node, tb *table.Table, peers *members.Members, calls *call.Cal
 	calls.Handle(call.Queue, m.sendQueue)
 	return m, nil
 }
+
+// HoldMemory charges the tenant of a session with bytes that are kept for it outside the registry. It returns nil if there is no tenant.
+func (m *Migrator) HoldMemory(client string, bytes int64) *ledger.Hold {
+	mountpoint := format.ParseSession(client).Mountpoint
+	if m.node.Registry.Tenants.Of(mountpoint) == nil {
+		return nil
+	}
+	hold := m.memory.Hold(ledger.Mountpoint(mountpoint))
+	hold.Charge(bytes)
+	return hold
+}
+
+// goroutineBytes is about the memory of a goroutine that waits for a backlog.
+const goroutineBytes = 8 << 10
 
 // has reports whether a session is here and belongs to this node. Called with the lock held.
 func (m *Migrator) has(client string) bool {
@@ -202,54 +222,6 @@ func (m *Migrator) Link(n membership.Node, open bool) {
 		}
 		return machine.Severed(n)
 	})
-}
-
-// Subscribed is called with the client's lock held when a persistent session has other subscriptions.
-func (m *Migrator) Subscribed(key mqtt.SessionKey) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if len(m.sessions) == 0 {
-		return
-	}
-	if s := m.sessions[format.SessionName(key)]; s != nil && !s.arriving && !s.subscribed && !s.state.Left {
-		s.subscribed = true
-		s.push(step{do: (*worker).notifyFormers})
-	}
-}
-
-// FormerOwners returns the other nodes by way of which messages may still reach a session of this node. Each has a
-// channel in notified, which is closed when that node has stored the session's present subscriptions, or has left.
-func (m *Migrator) FormerOwners(key mqtt.SessionKey) (nodes []membership.Node, notified map[membership.Node]chan struct{}) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	s := m.sessions[format.SessionName(key)]
-	if s == nil {
-		return nil, nil
-	}
-	notified = map[membership.Node]chan struct{}{}
-	for _, n := range m.machine.FormerOwners(s.name) {
-		if m.members.Peer(n) != nil && notified[n] == nil {
-			nodes, notified[n] = append(nodes, n), make(chan struct{})
-		}
-	}
-	if len(nodes) == 0 {
-		return nil, nil
-	}
-	await := func(w *worker) {
-		if w.commit() != nil {
-			return
-		}
-		for n, done := range notified {
-			if p := m.members.Peer(n); p != nil {
-				p.AfterIn(key.Mountpoint, func() { close(done) })
-			} else {
-				close(done)
-			}
-		}
-	}
-	// A pending notifyFormers adds its messages to the end of the steps, and await must follow them.
-	s.push(step{do: func(w *worker) { w.session.locked(func() { s.push(step{do: await}) }) }})
-	return nodes, notified
 }
 
 // ErrNewer refuses a connection for a newer one of the same client.

@@ -144,6 +144,7 @@ func (w *worker) resume(unclaimed bool) {
 		if unclaimed && m.table.Lookup(w.session.name).Node != m.node.Self {
 			w.putOwnership()
 		}
+		w.notifyFormers() // a notice may have been waiting
 	}
 	if !state.Prepared {
 		w.openBacklog()

@@ -234,6 +234,7 @@ const (
 
 // keep waits until a remainder is released. Then it forwards the entries that were not fetched, and deletes it.
 func (m *Migrator) keep(r *remainder) {
+	defer m.HoldMemory(r.Client, goroutineBytes).Close()
 	for {
 		m.mu.Lock()
 		released, unwanted := r.Released, r.unwanted
@@ -295,7 +296,6 @@ func (m *Migrator) forward(r *remainder) error {
 	}
 	m.mu.Lock()
 	after, ended := r.After, r.Ended
-	r.charge.Close() // first, so that the receivers have the room
 	m.mu.Unlock()
 	var b store.Batch
 	if after < r.UpTo {
@@ -307,9 +307,13 @@ func (m *Migrator) forward(r *remainder) error {
 			defer m.forwarding.Await(transfer.Lane{Node: m.node.Self, Mountpoint: mountpoint}, largeQueues)()
 		}
 		err := m.transfers.Each(r.key(), after, r.UpTo, func(p *transfer.Page) error {
-			if err := m.awaitRoom(r.Client); err != nil {
+			if !ended || slices.ContainsFunc(p.Entries, func(e store.Entry) bool { return e.Delivery.Share != nil }) {
+				m.awaitRoom(r.Client)
+			}
+			if err := m.node.Context.Err(); err != nil {
 				return err
 			}
+			r.charge.Release(min(int64(p.Entries.Size()), r.charge.Size())) // first, so that the receivers have the room
 			var shared []mqtt.Queued
 			for _, e := range p.Entries {
 				after = e.Number
@@ -346,6 +350,7 @@ func (m *Migrator) forward(r *remainder) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	r.charge.Close()
 	delete(m.remainders, r.ID)
 	return nil
 }
@@ -364,15 +369,12 @@ func (m *Migrator) awaitWithdrawal(client string) bool {
 	}
 }
 
-// awaitRoom waits until the handoff queue for the owner of a session has room for a page.
-func (m *Migrator) awaitRoom(client string) error {
+// awaitRoom waits until the handoff queue for the owner of a session has room for a page, or the node stops.
+func (m *Migrator) awaitRoom(client string) {
 	for {
 		p := m.members.Peer(m.table.Lookup(client).Node)
-		if p == nil || (recipient{m, p, client}).Room() {
-			return m.node.Context.Err()
-		}
-		if !m.node.Sleep(m.node.Context, retryFetch) {
-			return m.node.Context.Err()
+		if p == nil || (recipient{m, p, client}).Room() || !m.node.Sleep(m.node.Context, retryFetch) {
+			return
 		}
 	}
 }

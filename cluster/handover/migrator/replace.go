@@ -189,6 +189,9 @@ func (w *worker) surrender(old table.Ownership) {
 	m.node.Registry.DropWill(w.session.key)
 	m.Drain(w.session.name, old.Facts, rec.Subscriptions, func() { w.migrations.Withdraw(w.session.key) })
 	m.node.Router.Barrier()
+	if m.node.Registry.Tenants.Of(w.session.key.Mountpoint) != nil && w.migrations.Extent(w.session.key).AllBytes > smallQueue {
+		defer m.copying.Await(w.session.lane(m.node.Self), largeQueues)()
+	}
 	after := uint64(0)
 	for {
 		upTo, ok := w.migrations.Stored(w.session.key, m.node.Context.Done())

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
@@ -41,6 +42,7 @@ type session struct {
 	generation          gossip.Clock
 	recordingDeliveries bool // another node wants the session, so its deliveries are recorded
 	recorded            []recordedDelivery
+	recordedMemory      *ledger.Hold     // nil outside a tenant
 	last                recordedDelivery // of the message that the session takes now, without Queued
 	// backlog has the parts of the queue that earlier owners store; nil = none. A change replaces the pointer.
 	backlog  *migration.Backlog
@@ -64,6 +66,7 @@ type session struct {
 	client     *registry.Client    // that arrives
 	former     *registry.Client    // the subscriber for a session that has left,
 	subs       []mqtt.Subscription // and its subscriptions
+	subsEpoch  uint64              // see resubscribe
 }
 
 // epochOf returns session.epoch for an ownership record.
@@ -92,6 +95,10 @@ func (s *session) add(e *migration.Effect) {
 	if s.postponed && e.Do == migration.Send && e.Message.Type == migration.Announce {
 		return
 	}
+	if e.Do == migration.Send && e.Message.Type == migration.Subscribed {
+		s.addNotice(e.To, e.Message)
+		return
+	}
 	st := step{Effect: new(*e)}
 	st.Message.Paths, st.Record = maps.Clone(e.Message.Paths), migration.Record{}
 	st.Message.Former = slices.Clone(e.Message.Former)
@@ -102,7 +109,8 @@ func (s *session) add(e *migration.Effect) {
 		s.left = time.Now()
 	}
 	if e.Do == migration.Disconnect {
-		s.recordingDeliveries, s.recorded = true, nil
+		s.stopRecording()
+		s.recordingDeliveries = true
 	}
 	if e.Do == migration.Send && e.Message.Type == migration.Ask {
 		s.ask(st)
@@ -135,7 +143,7 @@ func (s *session) follow() {
 		s.push(step{do: (*worker).removeFormer})
 	}
 	if s.state.Wanted && !state.Wanted && !state.Left {
-		s.recordingDeliveries, s.recorded = false, nil
+		s.stopRecording()
 	}
 	if state.Came != s.counted {
 		s.counted = state.Came
@@ -155,6 +163,7 @@ func (s *session) follow() {
 	case s.attached:
 		s.push(step{do: (*worker).detach})
 	default:
+		s.stopRecording()
 		delete(s.migrator.sessions, s.name)
 	}
 }
@@ -261,7 +270,7 @@ func (w *worker) execute(st *step) {
 	case migration.Leave:
 		w.leave(st)
 	case migration.Resubscribe:
-		w.resubscribe(st.Message.Payload().Session)
+		w.resubscribe(&st.Message)
 	case migration.Subscribe:
 		w.subscribe(&st.Message)
 	case migration.Prepare:
@@ -302,12 +311,6 @@ func (w *worker) send(st *step) {
 	switch {
 	case st.After != 0:
 		m.node.Go(func() { m.sendMark(st.After, st.To, msg) })
-		return
-	case msg.Type == migration.Subscribed:
-		if rec, _ := w.migrations.Record(w.session.key); rec != nil {
-			msg.Body = migration.Payload{Session: format.AppendSession(nil, &store.Session{Subscriptions: rec.Subscriptions})}
-			m.sendDurably(st.To, msg, &w.batch)
-		}
 		return
 	case msg.Type.Logged():
 		m.sendDurably(st.To, msg, &w.batch)
@@ -363,13 +366,42 @@ func (w *worker) send(st *step) {
 // sendDurably adds a message of package migration to b. It arrives behind the messages that were passed on before.
 func (m *Migrator) sendDurably(to membership.Node, msg *migration.Message, b *store.Batch) {
 	if p := m.members.Peer(to); p != nil {
-		envelope := &mqtt.Message{Topic: "session", QoS: mqtt.ExactlyOnce, Payload: msg.Marshal()}
+		envelope := &mqtt.Message{Mountpoint: format.ParseSession(msg.Client).Mountpoint, Topic: "session", QoS: mqtt.ExactlyOnce, Payload: msg.Marshal()}
 		p.Pass(time.Now(), peer.Address{Kind: peer.Control, Session: msg.Client}, envelope, mqtt.Delivery{QoS: envelope.QoS}, b)
 	}
 }
 
+// markKey is equal for the Marks that answer repetitions of an Announce.
+type markKey struct {
+	client                 string
+	owner, earlier, member membership.Node
+	id, run                uint64
+	recover                bool
+}
+
+// beginMark reports whether no equal Mark is waiting. Otherwise that one is to be repeated.
+func (m *Migrator) beginMark(key markKey) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_, waits := m.marks[key]
+	m.marks[key] = waits
+	return !waits
+}
+
+// endMark reports whether a Mark is to be repeated.
+func (m *Migrator) endMark(key markKey) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer delete(m.marks, key)
+	return m.marks[key]
+}
+
 // sendMark sends a Mark when the new owner and the earlier one have acknowledged all messages that were routed before.
 func (m *Migrator) sendMark(owner, earlier membership.Node, msg *migration.Message) {
+	key := markKey{msg.Client, owner, earlier, msg.Member, msg.ID, msg.Run, msg.Recover}
+	if !m.beginMark(key) {
+		return
+	}
 	for msg.Recover && m.RemovalPending() {
 		if !m.node.Sleep(m.node.Context, retryFetch) {
 			return
@@ -385,6 +417,9 @@ func (m *Migrator) sendMark(owner, earlier membership.Node, msg *migration.Messa
 	}
 	after(owner, func() {
 		after(earlier, func() {
+			if again := *msg; m.endMark(key) {
+				defer m.node.Go(func() { m.sendMark(owner, earlier, &again) })
+			}
 			if earlier == m.node.Self {
 				m.message(earlier, msg)
 				return

@@ -225,3 +225,33 @@ func TestSwitch_OldOwnerRemoved(t *testing.T) {
 	f("the owner learns late", func(_ *testing.T, x *clustertest.Nodes) { x.Node(2).Blind(true) },
 		func(_ *testing.T, x *clustertest.Nodes) { x.Node(2).Blind(false) })
 }
+
+// TestSwitch_ChangesShareAMessage: an unreachable old owner is not sent all subscriptions for each change, but learns the last ones,
+// also after a restart of the owner.
+func TestSwitch_ChangesShareAMessage(t *testing.T) {
+	scenario.FourNodes(t, func(t *testing.T, x *clustertest.Nodes, _ *scenario.Trap) {
+		c, pub := scenario.ConnectPair(x, 1, 3)
+		c.Subscribe(1, scenario.Numbers(30)...)
+		scenario.CutLink(x, 2, 3) // node 3 does not switch
+		c = scenario.ExpectResumed(t, x.Node(2))
+		scenario.Sleep(10 * time.Second)
+		x.Node(1).Kill()
+		for _, filter := range scenario.Numbers(30) {
+			c.Send(&packet.Unsubscribe{PacketID: 4, Filters: []string{filter}})
+			brokertest.Next[*packet.Unsuback](c)
+			scenario.Sleep(10 * time.Millisecond)
+		}
+		c.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "b", QoS: 1}}})
+		scenario.Sleep(time.Second)
+		if n := x.Node(2).Cluster.Waiting(); n != 1 {
+			t.Errorf("%d messages wait", n)
+		}
+		x.Node(2).Kill()
+		x.Node(2).Start()
+		x.Node(1).Start()
+		scenario.Sleep(20 * time.Second)
+		c = scenario.ExpectResumed(t, x.Node(2))
+		pub.Publish(packet.Publish{Topic: "b", QoS: 1, Payload: []byte("x")})
+		scenario.Expect(t, c, "x")
+	})
+}

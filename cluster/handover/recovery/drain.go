@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -30,6 +31,7 @@ type drain struct {
 	name       string
 	generation gossip.Clock
 	subs       []mqtt.Subscription
+	memory     *ledger.Hold
 
 	// Guarded by Recovery.mu, and not stored:
 	forked  bool                       // the present owner has yet to learn that the client was here
@@ -70,6 +72,7 @@ func (r *Recovery) Start() error {
 
 func (d *drain) start() {
 	r := d.r
+	d.memory = r.migrator.HoldMemory(d.name, d.bytes())
 	d.subscribe()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -77,6 +80,16 @@ func (d *drain) start() {
 	d.retry = map[membership.Node]time.Time{}
 	r.drains[d] = struct{}{}
 	r.node.Wake()
+}
+
+// bytes returns about the memory of the drain and of its routes.
+func (d *drain) bytes() int64 {
+	const drainBytes, routeBytes = 1 << 10, 200
+	n := drainBytes + 2*len(d.name)
+	for _, sub := range d.subs {
+		n += routeBytes + len(sub.ShareName) + len(sub.Filter)
+	}
+	return int64(n)
 }
 
 func (d *drain) subscribe() {
@@ -264,6 +277,7 @@ func (d *drain) end() {
 	for _, sub := range d.subs {
 		n.Router.Unsubscribe(key.Mountpoint, sub, d)
 	}
+	d.memory.Close()
 	n.Registry.Migrations().Resubscribe(key)
 	var b store.Batch
 	b.DropRecord(format.Drain + d.record)

@@ -216,7 +216,7 @@ func (s *Sessions) stillForwards(n membership.Node) error {
 // propagate calls then once no node acknowledges messages without the subscriptions of a session. After a migration,
 // messages may still come by way of former owners, whose routes must be known as well.
 func (s *Sessions) propagate(key mqtt.SessionKey, then func(error)) {
-	formers, notified := s.Migrator.FormerOwners(key)
+	formers := s.Migrator.FormerOwners(key)
 	if len(formers) == 0 {
 		s.Lease.Propagate(nil, then)
 		return
@@ -225,15 +225,10 @@ func (s *Sessions) propagate(key mqtt.SessionKey, then func(error)) {
 		ctx, cancel := context.WithTimeout(s.Node.Context, s.Node.Replication.FailoverAfter)
 		defer cancel()
 		for _, n := range formers {
-			select {
-			case <-notified[n]:
-				if s.Lease.Pull(ctx, n) == nil {
-					continue
-				}
-			case <-ctx.Done():
+			if s.Migrator.AwaitFormer(ctx, key, n) != nil || s.Lease.Pull(ctx, n) != nil {
+				then(s.stillForwards(n))
+				return
 			}
-			then(s.stillForwards(n))
-			return
 		}
 		result := make(chan error, 1)
 		s.Lease.Propagate(formers, func(err error) { result <- err })
