@@ -10,6 +10,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
@@ -168,4 +169,16 @@ func TestWrongSettingsAreRefused(t *testing.T) {
 			t.Errorf("%s: got %v", setting, err)
 		}
 	}
+}
+
+// TestLargeBatchStaysInKafka: a compressed batch needs much more memory than its fetch.
+func TestLargeBatchStaysInKafka(t *testing.T) {
+	t.Parallel()
+	r := &rig{t: t, kafka: kafkatest.Start(t, 1, "a")}
+	r.Broker = brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 256<<20), Plugins: []broker.Plugin{source.Plugin()},
+		Set: []string{"source.s.url=" + r.kafka.URL("a"), "source.s.topic=t"}})
+	r.kafka.Produce("a", "k", "small")
+	r.kafka.Produce("a", "k", strings.Repeat("x", 17<<20))
+	r.shows("source show", "setting the group's offset to 2")
+	r.commits(1)
 }

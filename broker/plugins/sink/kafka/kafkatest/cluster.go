@@ -25,7 +25,7 @@ func Start(t *testing.T, partitions int32, topics ...string) *Cluster {
 	}
 	t.Cleanup(server.Close)
 	c := &Cluster{Address: server.ListenAddrs()[0], t: t}
-	if c.client, err = kgo.NewClient(kgo.SeedBrokers(c.Address), kgo.ProducerLinger(0)); err != nil {
+	if c.client, err = kgo.NewClient(kgo.SeedBrokers(c.Address), kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(32<<20)); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.client.Close)
