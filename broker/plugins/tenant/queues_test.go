@@ -206,7 +206,7 @@ func TestManyUsers(t *testing.T) {
 	}{
 		{"listener.tcp.default.max_connections=20", 0, 20},
 		{"global_max_connections=20", 0, 18},
-		{"share_connections=on", 20 * (804 + 2052) * 3, 17}, // tenant_memory for 20 connected sessions; the last user gets nine tenths of one
+		{"share_connections=on", 20 * (804 + 2052 + 402) * 3, 17}, // tenant_memory for 20 sessions, connections and users; the last user gets nine tenths of one
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: append(brokertest.AnyUser(), tenant.Plugin()),
