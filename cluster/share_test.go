@@ -102,7 +102,7 @@ func TestShare_Policies(t *testing.T) {
 			if got != o.want {
 				t.Errorf("%+v: nodes %s get messages", o, got)
 			}
-			if o.policy == "random" && (third < 3*second || third > 6*second) {
+			if o.policy == "random" && (third < 2*second || third > 8*second) { // about six standard deviations
 				t.Errorf("%+v: the node with one member gets %d, that with four %d", o, second, third)
 			}
 		})

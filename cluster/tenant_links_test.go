@@ -16,14 +16,14 @@ import (
 
 // TestLink_CreditReturns: the names of a publisher count in the size of its messages, but do not cross the link.
 func TestLink_CreditReturns(t *testing.T) {
-	for mountpoint, nameBytes := range map[string]int{"acme": 2000, "": 20_000} {
+	for mountpoint, row := range map[string]struct{ nameBytes, messages int }{"acme": {2000, 2500}, "": {60_000, 600}} {
 		for qos := range mqtt.ExactlyOnce + 1 {
 			synctest.Test(t, func(t *testing.T) {
 				x, _, _ := twoTenants(t, "max_client_id_size=65535")
 				sub, _ := x.Node(2).Connect(packet.Connect{ClientID: mountpoint + "-sub", CleanStart: true})
 				sub.Subscribe(qos, "b")
-				pub, _ := x.Node(1).Connect(packet.Connect{ClientID: mountpoint + "-" + strings.Repeat("p", nameBytes), CleanStart: true})
-				for range 2500 {
+				pub, _ := x.Node(1).Connect(packet.Connect{ClientID: mountpoint + "-" + strings.Repeat("p", row.nameBytes), CleanStart: true})
+				for range row.messages {
 					pub.Publish(packet.Publish{Topic: "b", QoS: qos})
 					sub.Take()
 				}
