@@ -76,12 +76,12 @@ func TestReview_Subscriptions(t *testing.T) {
 		x.setIf("topic read a/kept\ntopic b\ntopic write a/secret", "", func() bool { return x.refused() == 1 && x.Router.Subscriptions() == 3 })
 		here.Publish(packet.Publish{QoS: mqtt.AtLeastOnce, Topic: "a/secret"})
 		here.Quiet()
-		if got := x.Broker.Admin("explain last --details client-id=here"); !strings.Contains(got, "| subscribe | a/+   | subscription removed |") {
-			t.Errorf("explain last does not tell why messages no longer come:\n%s", got)
-		}
 		brokertest.Eventually(t, func() bool {
 			return strings.Contains(x.log.String(), "removed subscriptions that it no longer permits\" clients=2 subscriptions=2 messages_dropped=1")
 		})
+		if got := x.Broker.Admin("explain last --details client-id=here"); !strings.Contains(got, "| subscribe | a/+   | subscription removed |") {
+			t.Errorf("explain last does not tell why messages no longer come:\n%s", got)
+		}
 		away, _ = x.Connect(persistentConnect("away"))
 		payloads(t, away, "a/kept", "b")
 		away.Quiet()
