@@ -11,6 +11,9 @@ type commitMeter struct {
 	tenants *tenancy.Accounts
 }
 
+// readsPerWrite is the number of bytes that the store reads for the charge of writing one.
+const readsPerWrite = 4
+
 // Commit implements store.Committer.
 func (m commitMeter) Commit(b *store.Batch, done func(error)) {
 	if len(m.tenants.All()) == 0 {
@@ -18,12 +21,18 @@ func (m commitMeter) Commit(b *store.Batch, done func(error)) {
 		return
 	}
 	charges := map[*tenancy.Account]int64{}
-	b.Sizes(func(mountpoint string, bytes int) {
+	charge := func(mountpoint string, bytes int) {
 		if a := m.tenants.Of(mountpoint); a != nil {
 			a.Uncommitted.Add(int64(bytes))
 			charges[a] += int64(bytes)
 		}
-	})
+	}
+	b.Sizes(charge)
+	for i := range b.Ops {
+		if op := &b.Ops[i]; op.Reads > 0 {
+			charge(op.Key.Mountpoint, int(op.Reads)/readsPerWrite)
+		}
+	}
 	m.Store.Commit(b, func(err error) {
 		for a, bytes := range charges {
 			a.Uncommitted.Add(-bytes)

@@ -55,6 +55,7 @@ func (m *Machine) complete(f *inflight, code mqtt.ReasonCode, b *store.Batch) {
 	}
 	if m.st.stored || f.item.Delivery.Share != nil {
 		m.st.Complete(f.item, b)
+		f.countRead(b)
 	}
 	m.remove(f)
 	m.ensureTally().Completed++
@@ -62,9 +63,10 @@ func (m *Machine) complete(f *inflight, code mqtt.ReasonCode, b *store.Batch) {
 
 // end drops a message in flight.
 func (m *Machine) end(f *inflight, r mqtt.DropReason, b *store.Batch) {
-	it := f.item
+	ended := *f
 	m.remove(f)
-	m.Drop(it, r, b)
+	m.Drop(ended.item, r, b)
+	ended.countRead(b)
 }
 
 // remove takes a message out of those in flight.

@@ -68,17 +68,27 @@ func (s *State) Each(f func(mqtt.Queued)) {
 
 // PutIdentifiers adds to b the packet identifiers of QoS 1 messages in flight. After an orderly
 // stop it is known which were sent. Identifiers of QoS 2 are stored before they are used.
+// Each is added once, however often the client reconnects, because the store reads its message.
 //
 // Spec: MQTT 5.0 §4.4 [MQTT-4.4.0-1].
 func (s *State) PutIdentifiers(b *store.Batch) {
-	if !s.stored {
+	w := s.window
+	if !s.stored || w.len() == 0 {
 		return
 	}
-	s.window.each(func(f *inflight) {
-		if f.step == stepSent && f.item.Delivery.QoS == mqtt.AtLeastOnce {
+	from, before := w.recorded.Swap(w.next), len(b.Ops)
+	w.each(func(f *inflight) {
+		if f.seq >= from && f.step == stepSent && f.item.Delivery.QoS == mqtt.AtLeastOnce {
 			s.putIdentifier(f, b)
 		}
 	})
+	if len(b.Ops) > before {
+		b.Then(func(err error) {
+			if err != nil {
+				w.recorded.Store(0)
+			}
+		})
+	}
 }
 
 // ForgetInbound drops the packet identifiers of inbound QoS 2 messages.

@@ -81,5 +81,6 @@ func (s *State) putRelease(f *inflight, b *store.Batch) {
 	if s.stored {
 		b.Add(store.Op{Kind: store.Release, Key: *s.Key,
 			Entry: store.Entry{Queued: f.item, PacketID: f.id(), Released: true}})
+		f.countRead(b)
 	}
 }

@@ -118,6 +118,19 @@ func (f *inflight) missing() bool {
 	return f.spilled && (f.step == stepSent || f.step == stepAssigning)
 }
 
+// countRead sets store.Op.Reads in the last change of b, if that has completed or released the message. Memory does not limit the size of
+// spilled messages, so a few acknowledgements could otherwise keep the store busy for long.
+func (f *inflight) countRead(b *store.Batch) {
+	const assumed = 256 << 10 // for a message that was restored as a placeholder
+	if last := len(b.Ops) - 1; f.spilled && last >= 0 && b.Ops[last].Entry.Number == f.item.Number {
+		op := &b.Ops[last]
+		op.Reads = f.size
+		if int(f.size) == f.item.Message.Size() {
+			op.Reads = assumed
+		}
+	}
+}
+
 // unsent returns the messages in flight from the first one that this connection has not sent.
 func (m *Machine) unsent() []inflight {
 	list := m.st.window.all()

@@ -139,7 +139,7 @@ func (s *State) Restore(r *store.Session, entries []store.Entry, inbound []uint1
 			used[e.PacketID] = true
 		}
 	}
-	after := uint64(0)
+	after, derived := uint64(0), false
 	for _, e := range entries {
 		s.number = max(s.number, e.Number)
 		id := numberID(e.Number)
@@ -152,13 +152,16 @@ func (s *State) Restore(r *store.Session, entries []store.Entry, inbound []uint1
 			for n := sent; used[id] && n < sent+maxID; n++ { // a placeholder cannot be queued
 				id = numberID(n)
 			}
-			used[id] = true
+			used[id], derived = true, true
 			after = e.Number
 			ensure(&s.window).restore(&e.Queued, id, stepSent).spilled = e.Spilled
 		default:
 			after = e.Number
 			ensure(&s.Queue).Push(e.Queued, queue.Limits{Messages: -1})
 		}
+	}
+	if s.window != nil && !derived {
+		s.window.recorded.Store(s.window.next)
 	}
 	if more > 0 {
 		shared := r.InShareGroup() || s.LeftGroup() || s.NameOnly() // such a record does not tell

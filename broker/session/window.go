@@ -3,6 +3,7 @@ package session
 import (
 	"math/bits"
 	"sort"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -64,6 +65,8 @@ type window struct {
 	progress time.Duration
 
 	uncertain uint64 // QoS 1 messages up to this number may have been sent before a crash
+	// recorded is the sequence number below which the store has or gets the packet identifiers. A failed commit resets it without the lock.
+	recorded atomic.Uint64
 
 	groupQueue *mqtt.SessionKey // see State.GroupQueue
 

@@ -78,6 +78,9 @@ type Op struct {
 	// Replaces is set if a PutSession, PutSubscription or PutInbound replaces a record, so that
 	// it needs no more space.
 	Replaces bool
+	// Reads is the size in bytes of the message of a Complete or Release, if only the store has it. The store may have to read
+	// it, which counts for the commits of a tenant. Stores ignore the field.
+	Reads    int32
 	Key      mqtt.SessionKey
 	Session  *Session
 	Entry    Entry
