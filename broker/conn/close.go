@@ -104,6 +104,7 @@ func (c *Conn) hangUp(now time.Time, err error, bye func()) (after func()) {
 	c.write(now)
 	c.m.Taken(c.m.Pending())
 	c.ec.Close(err)
+	c.skipLinger()
 	return c.deferredWork(c.flushTally(now), false, false)
 }
 

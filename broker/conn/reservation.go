@@ -1,8 +1,8 @@
 package conn
 
 import (
+	"container/list"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,22 +30,31 @@ type reservation struct {
 	granted atomic.Bool
 	arrived atomic.Int64 // bytes since the last check for stalled senders
 
-	checked bool // it was granted before that check; guarded by reservations.mu
-	waited  bool // input has waited for it in this period of the keep alive; guarded by the client's lock
+	queued  *list.Element // in partyQueue.waiting, nil = it does not wait; guarded by reservations.mu
+	checked bool          // it was granted before that check; guarded by reservations.mu
+	waited  bool          // input has waited for it in this period of the keep alive; guarded by the client's lock
 }
 
 // reservations limits the memory of large packets in progress. A connection is not read beyond the
 // header of such a packet until it has a reservation, so TCP slows its client down. Requests are
-// granted in order, but one user or tenant gets at most half of the budget. Safe for concurrent use; under its
+// granted to users and tenants in turn, and each gets at most half of the budget. Safe for concurrent use; under its
 // lock only that of the pool is taken.
 type reservations struct {
 	ledger *ledger.Ledger
 	pool   *ledger.Pool // the cost of the granted ones
 
 	mu      sync.Mutex
-	waiting []*reservation
+	queues  map[mqtt.Principal]*partyQueue // without empty ones
+	turns   list.List                      // the same, in the order in which they are served
 	granted map[*reservation]struct{}
-	timer   *time.Timer // for closeStalled; nil = not running
+	held    map[mqtt.Principal]int64 // their cost by party; without zeros
+	timer   *time.Timer              // for closeStalled; nil = not running
+}
+
+// partyQueue has the waiting requests of a user or tenant.
+type partyQueue struct {
+	waiting list.List
+	turn    *list.Element // in reservations.turns
 }
 
 // request queues r, and grants it at once if there is room.
@@ -53,11 +62,16 @@ func (rs *reservations) request(r *reservation) {
 	r.party = rs.ledger.Party(r.owner)
 	rs.mu.Lock()
 	if rs.granted == nil {
-		rs.granted = map[*reservation]struct{}{}
+		rs.granted, rs.held, rs.queues = map[*reservation]struct{}{}, map[mqtt.Principal]int64{}, map[mqtt.Principal]*partyQueue{}
 	}
-	rs.waiting = append(rs.waiting, r)
+	q := rs.queues[r.party]
+	if q == nil {
+		q = new(partyQueue)
+		rs.queues[r.party], q.turn = q, rs.turns.PushBack(q)
+	}
+	r.queued = q.waiting.PushBack(r)
 	ready := rs.grant(r.watch.Packets().Receiving)
-	if len(rs.waiting) > 0 && rs.timer == nil {
+	if len(rs.queues) > 0 && rs.timer == nil {
 		rs.timer = time.AfterFunc(stallTimeout, rs.closeStalled)
 	}
 	rs.mu.Unlock()
@@ -68,22 +82,37 @@ func (rs *reservations) request(r *reservation) {
 	}
 }
 
+// dequeue removes a waiting request. Called with the lock held.
+func (rs *reservations) dequeue(r *reservation) {
+	q := rs.queues[r.party]
+	q.waiting.Remove(r.queued)
+	r.queued = nil
+	if q.waiting.Len() == 0 {
+		rs.turns.Remove(q.turn)
+		delete(rs.queues, r.party)
+	}
+}
+
 // release ends reservations, granted or not.
-func (rs *reservations) release(list ...*reservation) {
-	if len(list) == 0 {
+func (rs *reservations) release(ended ...*reservation) {
+	if len(ended) == 0 {
 		return
 	}
 	rs.mu.Lock()
-	for _, r := range list {
-		if _, has := rs.granted[r]; !has {
-			rs.waiting = slices.DeleteFunc(rs.waiting, func(x *reservation) bool { return x == r })
-			continue
+	for _, r := range ended {
+		if r.queued != nil {
+			rs.dequeue(r)
+		} else if _, has := rs.granted[r]; has {
+			delete(rs.granted, r)
+			rs.pool.Release(r.owner, r.cost)
+			rs.held[r.party] -= r.cost
+			if rs.held[r.party] == 0 {
+				delete(rs.held, r.party)
+			}
 		}
-		delete(rs.granted, r)
-		rs.pool.Release(r.owner, r.cost)
 	}
-	ready := rs.grant(list[0].watch.Packets().Receiving)
-	if len(rs.waiting) == 0 && rs.timer != nil {
+	ready := rs.grant(ended[0].watch.Packets().Receiving)
+	if len(rs.queues) == 0 && rs.timer != nil {
 		rs.timer.Stop()
 		rs.timer = nil
 	}
@@ -94,31 +123,42 @@ func (rs *reservations) release(list ...*reservation) {
 }
 
 // grant grants and returns the waiting requests that fit into budget bytes; 0 is unlimited. A request
-// counts as half of the budget at most, so each fits in the end. Called with the lock held.
+// counts as half of the budget at most, so each fits in the end. Its time does not depend on the number of requests that go on
+// waiting. Called with the lock held.
 func (rs *reservations) grant(budget int64) (ready []*reservation) {
-	full, fullParties := false, map[mqtt.Principal]bool{}
-	rs.waiting = slices.DeleteFunc(rs.waiting, func(r *reservation) bool {
+	for turn := rs.turns.Front(); turn != nil; {
+		r := turn.Value.(*partyQueue).waiting.Front().Value.(*reservation)
 		if budget > 0 {
 			r.cost = max(1, min(r.cost, budget/2))
+			if rs.held[r.party]+r.cost > budget/2 {
+				turn = turn.Next()
+				continue
+			}
+			if !rs.fits(r.cost, budget) {
+				break
+			}
 		}
-		switch party := r.party; {
-		case budget == 0:
-		case full || fullParties[party]:
-			return false
-		case rs.pool.UsedByParty(r.owner)+r.cost > budget/2:
-			fullParties[party] = true
-			return false
-		case rs.pool.Used()+r.cost > budget:
-			full = true
-			return false
-		}
+		rs.turns.MoveToBack(turn)
+		rs.dequeue(r)
 		rs.granted[r] = struct{}{}
+		rs.held[r.party] += r.cost
 		rs.pool.Charge(r.owner, r.cost)
 		r.granted.Store(true)
-		ready = append(ready, r)
-		return true
-	})
+		ready, turn = append(ready, r), rs.turns.Front()
+	}
 	return ready
+}
+
+// fits reports whether the budget has room for cost. If it has shrunk, what a party holds beyond its half does not count against
+// the others. Called with the lock held.
+func (rs *reservations) fits(cost, budget int64) bool {
+	if rs.pool.Used()+cost <= budget {
+		return true
+	}
+	for _, held := range rs.held {
+		cost += min(held, budget/2)
+	}
+	return cost <= budget
 }
 
 // maxChecks is the number of checks for stalled senders within which a packet must arrive while another
@@ -132,9 +172,10 @@ func (rs *reservations) closeStalled() {
 	rs.mu.Lock()
 	if rs.timer != nil {
 		starved, starvedIn := false, map[mqtt.Principal]bool{} // a party has nothing; a user within a party has nothing
-		for _, r := range rs.waiting {
-			if rs.pool.UsedBy(r.owner) == 0 {
-				starved, starvedIn[r.party] = starved || rs.pool.UsedByParty(r.owner) == 0, true
+		for party, q := range rs.queues {
+			starved = starved || rs.held[party] == 0
+			for e := q.waiting.Front(); e != nil && !starvedIn[party]; e = e.Next() {
+				starvedIn[party] = rs.pool.UsedBy(e.Value.(*reservation).owner) == 0
 			}
 		}
 		for r := range rs.granted {
@@ -234,13 +275,13 @@ func (in *reader) releaseAfterCommit() {
 	if len(in.reserved) == 0 || len(in.tasks) > 0 {
 		return
 	}
-	list, all := in.reserved, &in.conn.srv.reservations
+	done, all := in.reserved, &in.conn.srv.reservations
 	in.reserved = nil
 	if in.batch.Store.Empty() {
-		all.release(list...)
+		all.release(done...)
 		return
 	}
-	in.batch.Store.Then(func(error) { all.release(list...) })
+	in.batch.Store.Then(func(error) { all.release(done...) })
 }
 
 // limitName returns the setting to name in the error about a packet above most bytes. key is that of

@@ -85,7 +85,8 @@ type Server struct {
 	reservedIDs      sync.Map       // of struct{}, by mqtt.SessionKey: see Reserve
 	openTopics       sync.Map       // of map[string][]string, by owner: see OpenTopics
 	watchesSockets   atomic.Bool    // a call of shedSockets is pending
-	fullSockets      map[string]int // by tenant, consecutive checks above socketAllowance; owned by that call
+	fullOutput       map[string]int // see shedFullest; owned by that call
+	fullInput        map[string]int // likewise
 	waitingWills     sync.Map       // of chan struct{}, by mqtt.SessionKey: see WaitingWill
 	feeds            atomic.Pointer[map[string]Feed]
 	partials         partials

@@ -15,7 +15,7 @@ import (
 const (
 	maxUnsent    = 64 << 10 // bytes in the socket of a tenant's client
 	socketsEvery = time.Second
-	socketsGrace = 5 // checks for which a tenant may exceed socketAllowance, for example with a broadcast
+	socketsGrace = 5 // checks for which a tenant may exceed its allowance, for example with a broadcast
 )
 
 // socketAllowance returns the bytes of output that the sockets of a tenant may hold together.
@@ -36,6 +36,14 @@ func (c *Conn) limitSocket() {
 	})
 }
 
+// skipLinger keeps a TLS or WebSocket connection that is being closed from waiting for its client, if the tenant is overdrawn. A takeover
+// needs no room, so the replaced connections would add up. Called with the lock held.
+func (c *Conn) skipLinger() {
+	if (c.listener.TLS || c.listener.WebSocket) && c.login >= admitted && c.srv.Registry.Overdrawn(c.info.Key.Mountpoint) {
+		c.control(socket.Shutdown)
+	}
+}
+
 // watchSockets has shedSockets called regularly, as long as tenants have connections.
 func (s *Server) watchSockets() {
 	if s.connectionMemory.Used() > 0 && !s.watchesSockets.Swap(true) {
@@ -47,14 +55,22 @@ func (s *Server) watchSockets() {
 	}
 }
 
-// shedSockets closes the connections with the fullest sockets, until each tenant is within socketAllowance.
+// shedSockets limits the output and the input in the sockets of tenants. Publishers that are paused have much input without doing anything
+// wrong, so that is tolerated until it threatens the kernel's limit.
 func (s *Server) shedSockets() {
-	before := s.fullSockets
-	s.fullSockets = map[string]int{}
-	_, limit := s.Pressure.Memory()
-	allowance := socketAllowance(limit)
-	if all, known := pressure.SocketMemory(); limit <= 0 || known && all <= allowance {
-		return
+	if _, limit := s.Pressure.Memory(); limit > 0 {
+		s.fullOutput = s.shedFullest(socket.Output, socketAllowance(limit), s.fullOutput,
+			"the clients of this tenant leave more output unread than their share of memory_limit")
+		s.fullInput = s.shedFullest(socket.Input, pressure.SafeSocketMemory(), s.fullInput,
+			"the input of this tenant takes too much of the kernel's memory for sockets; publish more slowly, or set buffer_sizes of its listener")
+	}
+}
+
+// shedFullest closes the connections with the fullest sockets, until each tenant is within allowance bytes; 0 = unlimited. It returns
+// for how many consecutive checks each tenant has exceeded that. before is its last result.
+func (s *Server) shedFullest(measure func(fd int) int, allowance int64, before map[string]int, reason string) map[string]int {
+	if all, known := pressure.SocketMemory(); allowance <= 0 || known && all <= allowance {
+		return nil
 	}
 	var list []holder
 	s.Registry.Each(func(cl *registry.Client) bool {
@@ -66,7 +82,7 @@ func (s *Server) shedSockets() {
 		cl.Unlock()
 		if c != nil {
 			c.control(func(fd int) {
-				if n := socket.Output(fd); n > 0 {
+				if n := measure(fd); n > 0 {
 					list = append(list, holder{conn: c, bytes: n})
 				}
 			})
@@ -74,17 +90,18 @@ func (s *Server) shedSockets() {
 		return true
 	})
 	slices.SortFunc(list, func(a, b holder) int { return cmp.Compare(a.bytes, b.bytes) })
-	held := map[string]int64{}
+	held, exceeded := map[string]int64{}, map[string]int{}
 	for _, h := range list {
 		tenant := h.conn.info.Key.Mountpoint
 		held[tenant] += int64(h.bytes)
 		if held[tenant] <= allowance {
 			continue
 		}
-		s.fullSockets[tenant] = before[tenant] + 1
+		exceeded[tenant] = before[tenant] + 1
 		if before[tenant] >= socketsGrace {
 			h.conn.control(socket.ResetOnClose)
-			h.conn.shed(time.Now(), "the clients of this tenant leave more output unread than their share of memory_limit")
+			h.conn.shed(time.Now(), reason)
 		}
 	}
+	return exceeded
 }

@@ -52,6 +52,21 @@ func SocketMemory() (bytes int64, known bool) {
 	return 0, false
 }
 
+// SafeSocketMemory returns half of the SocketMemory from which the kernel restricts all TCP sockets, in bytes; 0 = unknown. In a cgroup it
+// is at most a fifth of that group's limit, which includes its sockets.
+//
+// Spec: tcp(7), tcp_mem.
+func SafeSocketMemory() int64 {
+	limit := memTotal() / 16 // the default; a container cannot read the setting
+	for line := range lines("/proc/sys/net/ipv4/tcp_mem") {
+		if f := strings.Fields(line); len(f) == 3 {
+			pages, _ := strconv.ParseInt(f[1], 10, 64)
+			limit = pages * int64(syscall.Getpagesize())
+		}
+	}
+	return smaller(limit/2, cgroupMemory()/5)
+}
+
 // statusBytes returns the sum of some fields of the process's status.
 func statusBytes(fields ...string) (n int64) {
 	for line := range lines("/proc/self/status") {

@@ -19,3 +19,6 @@ func residentFiles() int64 { return 0 }
 
 // SocketMemory is not known on this system.
 func SocketMemory() (bytes int64, known bool) { return 0, false }
+
+// SafeSocketMemory is not known on this system.
+func SafeSocketMemory() int64 { return 0 }

@@ -16,6 +16,19 @@ func Output(fd int) int {
 	return int(n)
 }
 
+// Input returns the bytes that a socket has received and that were not read, or 0 if they are unknown.
+//
+// Spec: tcp(7), "Ioctls".
+func Input(fd int) int {
+	n, _ := unix.IoctlGetUint32(fd, unix.SIOCINQ)
+	return int(n)
+}
+
+// Shutdown ends both directions of a socket, so that no call waits for the peer any more.
+func Shutdown(fd int) {
+	_ = unix.Shutdown(fd, unix.SHUT_RDWR) // the peer may have reset it
+}
+
 // ResetOnClose makes the kernel discard a socket's output when it is closed, instead of keeping it for the peer.
 func ResetOnClose(fd int) {
 	_ = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})

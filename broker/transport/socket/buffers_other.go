@@ -10,3 +10,9 @@ func Output(fd int) int { return 0 }
 
 // ResetOnClose does nothing on this system.
 func ResetOnClose(fd int) {}
+
+// Input returns 0 on this system.
+func Input(fd int) int { return 0 }
+
+// Shutdown does nothing on this system.
+func Shutdown(fd int) {}

@@ -31,8 +31,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gobwas/ws"
+
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -410,6 +413,34 @@ var floods = []resource{
 		}
 		return timetest.Until(time.Minute, func() bool { return x.counted("connections_shed") > 0 })
 	}},
+	{name: "unread input", exhaust: func(x *tenant) bool {
+		var publishers []peer
+		sockets := pressure.SafeSocketMemory() >> 17
+		if sockets > 15_000 {
+			x.t.Skip("SKIP unread-input: net.ipv4.tcp_mem is too large to be reached")
+		}
+		for range sockets {
+			publishers = append(publishers, x.client())
+		}
+		x.broker.Admin(x.t, "tenant", "set", "mountpoint=acme", "max_message_rate=1")
+		input := slices.Repeat((&packet.Publish{Topic: "t", Payload: noise[:1000]}).Append(nil, mqtt.V5), 180)
+		for _, c := range publishers {
+			_, _ = c.Write(input) // it may be shed
+		}
+		return timetest.Until(time.Minute, func() bool { return x.counted("connections_shed") > 0 })
+	}, set: []string{"listener.tcp.acme.buffer_sizes=16384,212992,0"}},
+	{name: "replaced WebSockets", exhaust: func(x *tenant) bool {
+		connect := (&packet.Connect{Version: mqtt.V5, ClientID: "c", HasUsername: true, Username: x.user, HasPassword: true, Password: []byte("pw")}).Append(nil, mqtt.V5)
+		for i := range 4000 { // none of them closes its side
+			nc, _, _, err := ws.Dialer{Protocols: []string{"mqtt"}}.Dial(x.t.Context(), "ws://"+x.broker.Ready[fmt.Sprint("ws.w", i%4)]+"/mqtt")
+			x.check(err)
+			x.t.Cleanup(func() { _ = nc.Close() })
+			x.check(ws.WriteFrame(nc, ws.MaskFrame(ws.NewBinaryFrame(connect))))
+			_, err = ws.ReadFrame(nc)
+			x.check(err)
+		}
+		return x.counted("socket_open")-x.counted("socket_close") < 2000 // 64 kB each
+	}, set: []string{"listener.ws.mountpoint=acme", "listener.ws.w0=127.0.0.1:0", "listener.ws.w1=127.0.0.1:0", "listener.ws.w2=127.0.0.1:0", "listener.ws.w3=127.0.0.1:0"}},
 	{name: "logins that wait after a wide message", exhaust: func(x *tenant) bool {
 		levels := strings.NewReplacer("0", "a/", "1", "+/")
 		for range 300 {
