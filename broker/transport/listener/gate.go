@@ -15,6 +15,7 @@ const perCPU = 4
 // Handshakes that wait for their client do not count. Safe for concurrent use; nil has no limit.
 type Gate struct {
 	slots   chan struct{}
+	spare   int           // slots that one lane leaves to the others, because its clients decide how long they hold theirs
 	waiting *atomic.Int64 // shared with parent
 	parent  *Gate         // see lane
 	// chains is the gate for verifying client certificates. It is separate, so that a handshake that is half done does not wait behind new ones.
@@ -26,7 +27,8 @@ func NewGate() *Gate { return newGate(perCPU * runtime.GOMAXPROCS(0)) }
 
 func newGate(n int) *Gate {
 	waiting := new(atomic.Int64)
-	return &Gate{slots: make(chan struct{}, n), waiting: waiting, chains: &Gate{slots: make(chan struct{}, max(1, n/perCPU)), waiting: waiting}}
+	chains := &Gate{slots: make(chan struct{}, max(1, n/perCPU)+1), spare: 1, waiting: waiting}
+	return &Gate{slots: make(chan struct{}, n), waiting: waiting, chains: chains}
 }
 
 // forChains returns g.chains, or nil if g is nil.
@@ -42,7 +44,7 @@ func (g *Gate) lane() *Gate {
 	if g == nil {
 		return nil
 	}
-	return &Gate{slots: make(chan struct{}, cap(g.slots)), waiting: g.waiting, parent: g, chains: g.chains.lane()}
+	return &Gate{slots: make(chan struct{}, cap(g.slots)-g.spare), waiting: g.waiting, parent: g, chains: g.chains.lane()}
 }
 
 // Active returns the number of handshakes that hold a slot.

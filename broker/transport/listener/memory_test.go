@@ -109,6 +109,17 @@ func TestGate_ListenersTakeTurns(t *testing.T) {
 	})
 }
 
+func TestGate_ListenerCannotHoldAllCertificateChecks(t *testing.T) {
+	gate := newGate(2 * perCPU)
+	busy := gate.lane().forChains()
+	for err := error(nil); err == nil; {
+		_, err = busy.acquire(0, nil)
+	}
+	if _, err := gate.lane().forChains().acquire(0, nil); err != nil || busy.Active() != 2 {
+		t.Errorf("with %d checks of another listener: %v", busy.Active(), err)
+	}
+}
+
 func TestFrames_LimitsThoseWithoutData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := frames{max: 10, control: func(ws.OpCode, []byte) error { return nil }}
