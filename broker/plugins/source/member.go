@@ -96,10 +96,15 @@ func (m *member) consume(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { retry.Sleep(lasting, stopGrace); end() })()
 	joined := make(chan struct{})
 	join := sync.OnceFunc(func() { close(joined) })
+	limiter, err := newFetchLimiter(m.maxBatchBytes())
+	if err != nil {
+		return err
+	}
 	client, err := kafka.NewClient(s.server, kgo.WithContext(lasting), kgo.ConsumerGroup(s.group), kgo.ConsumeTopics(s.topics...),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.SessionTimeout(sessionTimeout), kgo.RequestRetries(3),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxBytes(1<<20),
-		kgo.MaxDecompressBatchBytes(m.maxBatchBytes()),
+		kgo.WithDecompressor(limiter), kgo.WithHooks(limiter),
+		kgo.DisableFetchSessions(), // so that each partition is the first of a fetch in turn
 		kgo.FetchMaxWait(time.Second), kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { join() }))
 	if err != nil {
 		return err
@@ -121,7 +126,7 @@ func (m *member) consume(ctx context.Context) error {
 		}
 		for _, e := range fetches.Errors() {
 			if large, is := errors.AsType[*kgo.ErrDecompressTooLarge](e.Err); is {
-				return fmt.Errorf("a batch in partition %d of %s has more than %d bytes after decompression; raise memory_limit, or skip it by setting the group's offset to %d",
+				return fmt.Errorf("a batch in partition %d of %s needs more than %d bytes after decompression; raise memory_limit, or skip it by setting the group's offset to %d",
 					large.Partition, large.Topic, m.maxBatchBytes(), large.NextOffset)
 			}
 			if !errors.Is(e.Err, context.DeadlineExceeded) {

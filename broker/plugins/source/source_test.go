@@ -182,3 +182,14 @@ func TestLargeBatchStaysInKafka(t *testing.T) {
 	r.shows("source show", "setting the group's offset to 2")
 	r.commits(1)
 }
+
+func TestCompressedBacklogTakesSeveralFetches(t *testing.T) {
+	t.Parallel()
+	r := &rig{t: t, kafka: kafkatest.Start(t, 1, "a")}
+	r.Broker = brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 256<<20), Plugins: []broker.Plugin{source.Plugin()},
+		Set: []string{"source.s.url=" + r.kafka.URL("a"), "source.s.topic=t"}})
+	for range 12 {
+		r.kafka.Produce("a", "k", strings.Repeat("x", 1<<20))
+	}
+	r.commits(12)
+}

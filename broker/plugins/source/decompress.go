@@ -1,0 +1,91 @@
+package source
+
+import (
+	"encoding/binary"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// fetchLimiter bounds the memory of a fetch after decompression. The client only bounds each of its batches, and not the records that
+// it makes of them. Safe for concurrent use.
+type fetchLimiter struct {
+	inner kgo.Decompressor
+	limit int64        // bytes for one batch; a fetch ends with the batch that exceeds a quarter of this
+	used  atomic.Int64 // since the last response of any server
+}
+
+// errFetchFull is retriable, so the client fetches the remaining batches again.
+var errFetchFull = fmt.Errorf("the fetch has used its memory: %w", kerr.OffsetNotAvailable)
+
+func newFetchLimiter(limit int) (*fetchLimiter, error) {
+	idle, err := kgo.NewClient(kgo.MaxDecompressBatchBytes(limit), kgo.DisableClientMetrics()) // nothing else makes a bounded decompressor
+	if err != nil {
+		return nil, err
+	}
+	defer idle.Close()
+	return &fetchLimiter{inner: idle.OptValue(kgo.WithDecompressor).(kgo.Decompressor), limit: int64(limit)}, nil
+}
+
+// OnBrokerRead implements kgo.HookBrokerRead.
+func (l *fetchLimiter) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.Fetch.Int16() {
+		l.used.Store(0)
+	}
+}
+
+// Decompress implements kgo.Decompressor.
+func (l *fetchLimiter) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	if l.used.Load() > l.limit/4 {
+		return nil, errFetchFull
+	}
+	records, err := l.inner.Decompress(src, codec)
+	if err != nil {
+		return nil, err
+	}
+	overhead := decodedBytes(records)
+	if overhead > 3*l.limit { // room for a megabyte of the smallest records
+		return nil, kgo.ErrMaxDecompress
+	}
+	l.used.Add(int64(len(records)) + overhead)
+	return records, nil
+}
+
+// decodedBytes returns about the memory of the structures for the records of a batch, up to the first malformed one.
+//
+// Spec: Apache Kafka documentation, "Message Format", Record.
+func decodedBytes(records []byte) (bytes int64) {
+	const recordBytes, headerBytes = 256, 80
+	for {
+		var r []byte
+		if r, records = cutBytes(records); len(r) == 0 {
+			return bytes
+		}
+		_, r = cutVarint(r[1:]) // attributes and timestamp
+		_, r = cutVarint(r)     // offset
+		_, r = cutBytes(r)      // key
+		_, r = cutBytes(r)      // value
+		headers, r := cutVarint(r)
+		bytes += recordBytes + headerBytes*max(0, min(headers, int64(len(r))))
+	}
+}
+
+// cutVarint splits off a number. Both results are zero if there is none.
+func cutVarint(p []byte) (v int64, rest []byte) {
+	v, n := binary.Varint(p)
+	if n <= 0 {
+		return 0, nil
+	}
+	return v, p[n:]
+}
+
+// cutBytes splits off a field that begins with its length.
+func cutBytes(p []byte) (field, rest []byte) {
+	n, p := cutVarint(p)
+	n = max(0, min(n, int64(len(p))))
+	return p[:n], p[n:]
+}
