@@ -265,9 +265,29 @@ func TestConnects_Window(t *testing.T) {
 	var x connects
 	c, now := new(hook.Client), time.Unix(1000, 0)
 	for i := range 100 { // three in each minute
-		if x.exceeds(now.Add(time.Duration(i)*20*time.Second), c, 3, time.Minute, 0) {
+		if x.exceeds(now.Add(time.Duration(i)*20*time.Second), c, false, 3, time.Minute, 0) {
 			t.Fatalf("login %d exceeds the limit", i)
 		}
+	}
+}
+
+func TestConnects_TenantHasAShare(t *testing.T) {
+	var x connects
+	login := func(mountpoint string, id int) bool {
+		c := &hook.Client{Key: mqtt.SessionKey{Mountpoint: mountpoint, ClientID: fmt.Sprint(id)}}
+		return x.exceeds(time.Unix(1000, 0), c, mountpoint != "", 1, time.Minute, 100*countedBytes)
+	}
+	for id := range 200 {
+		login("acme", id)
+	}
+	if login("beta", 0); !login("beta", 0) {
+		t.Error("the clients of another tenant are not counted")
+	}
+	for id := range 200 {
+		login("", id)
+	}
+	if len(x.now) != 100 {
+		t.Errorf("%d clients are counted, want 100", len(x.now))
 	}
 }
 

@@ -1,6 +1,7 @@
 package ban
 
 import (
+	"cmp"
 	"fmt"
 	"hash/maphash"
 	"sync"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/quota"
 )
 
 // Bounds on the memory for flapping clients. Beyond them, further clients are not counted or not banned.
@@ -23,6 +25,7 @@ const (
 type connects struct {
 	mu          sync.Mutex
 	now, before map[uint64]window // by digest of the client; before is dropped one window after now was made
+	shares      map[string]int64  // entries of now by tenant
 	rotated     time.Time
 }
 
@@ -34,19 +37,23 @@ type window struct {
 var seed = maphash.MakeSeed()
 
 // exceeds counts a login, and reports whether it is beyond limit. The count then starts again. memory bounds the bytes for the
-// clients of one window; 0 = maxCounted clients.
-func (t *connects) exceeds(now time.Time, c *hook.Client, limit int, length time.Duration, memory int64) bool {
+// clients of one window; 0 = maxCounted clients. A tenant gets a fair share of that.
+func (t *connects) exceeds(now time.Time, c *hook.Client, tenant bool, limit int, length time.Duration, memory int64) bool {
 	key := maphash.Comparable(seed, [...]string{c.Key.Mountpoint, c.Key.ClientID, c.Username})
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if now.Sub(t.rotated) >= length {
-		t.now, t.before, t.rotated = map[uint64]window{}, t.now, now
+		t.now, t.before, t.shares, t.rotated = map[uint64]window{}, t.now, map[string]int64{}, now
 	}
 	w, known := t.now[key]
 	if !known {
 		w = t.before[key]
-		if len(t.now) >= maxCounted || memory > 0 && int64(len(t.now))*countedBytes >= memory {
+		free := min(maxCounted, cmp.Or(memory/countedBytes, maxCounted)) - int64(len(t.now))
+		if !quota.May(t.shares[c.Key.Mountpoint], free) {
 			return false
+		}
+		if tenant {
+			t.shares[c.Key.Mountpoint]++
 		}
 	}
 	if time.Duration(beat.Stamp(now)-w.began) >= length {
@@ -64,8 +71,8 @@ func (t *connects) exceeds(now time.Time, c *hook.Client, limit int, length time
 // OnRegister bans a client that connects too often. Only successful logins count: otherwise anybody could get a client
 // banned by sending its identifier.
 func (r *running) OnRegister(c *hook.Client, _ *hook.Properties) {
-	cfg, now := r.config.Load(), time.Now()
-	if cfg.MaxConnects == 0 || !r.connects.exceeds(now, c, cfg.MaxConnects, cfg.Window, r.automatic.Capacity()) {
+	cfg, now, tenant := r.config.Load(), time.Now(), r.host.Tenants().Of(c.Key.Mountpoint) != nil
+	if cfg.MaxConnects == 0 || !r.connects.exceeds(now, c, tenant, cfg.MaxConnects, cfg.Window, r.automatic.Capacity()) {
 		return
 	}
 	if _, automatic := r.bans.size(); automatic >= maxAutomatic {

@@ -139,7 +139,7 @@ func (a authenticator) try(ctx context.Context, providers []*provider, t *token,
 		return nil, worst
 	}
 	for _, p := range unknown {
-		if passed(p.verifyFresh(ctx, t, a.dry)) && accepts(p) {
+		if passed(p.verifyFresh(ctx, t, a.dry, func(f func()) { a.inTurn(c, f) })) && accepts(p) {
 			return l, nil
 		}
 	}

@@ -229,3 +229,10 @@ func TestDiscovery(t *testing.T) {
 		}
 	}
 }
+
+func TestParseJWKS_TooManyKeys(t *testing.T) {
+	_, err := parseJWKS([]byte(`{"keys":[` + strings.Repeat("{},", maxKeys) + `{}]}`))
+	if err == nil || !strings.Contains(err.Error(), "has 201 keys") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -92,14 +92,16 @@ func (p *provider) verifyCached(t *token) (valid, named bool) {
 }
 
 // verifyFresh checks a signature that no cached key verifies, after loading the keys again. A dry run loads nothing.
-func (p *provider) verifyFresh(ctx context.Context, t *token, dry bool) *refusal {
+// inTurn runs the computation.
+func (p *provider) verifyFresh(ctx context.Context, t *token, dry bool, inTurn func(func())) *refusal {
 	var err error
 	if p.cache != nil && !dry {
 		ctx, cancel := context.WithTimeout(ctx, loadPause+p.Timeout)
 		defer cancel()
 		err = p.cache.update(ctx)
 	}
-	valid, named := p.verifyCached(t)
+	var valid, named bool
+	inTurn(func() { valid, named = p.verifyCached(t) })
 	r := &refusal{rule: p.rule("")}
 	switch {
 	case valid:

@@ -51,8 +51,7 @@ func (p *plugin) Reload(ctx context.Context) error {
 	if !conf.Section[Config](p.host.Config()).Enabled {
 		p.node.Store(nil)
 		p.host.RemoveService(name)
-		for p.cache.evict() {
-		}
+		p.cache.clear()
 		return nil
 	}
 	p.node.Store(p.host.Node(ctx))
@@ -77,7 +76,7 @@ func (p *plugin) death(now time.Time, m *mqtt.Message) []byte {
 	if t, ok := sparkplug.ParseTopic(m.Topic); !ok || t.Kind != "DEATH" || t.Device != "" || len(m.Payload) == 0 {
 		return m.Payload
 	}
-	hold := p.cache.pool.Hold(m.Owner)
+	hold := p.cache.pool.Hold(ledger.Payer(m.Mountpoint, m.Owner))
 	defer hold.Close()
 	payload, err := sparkplug.SetTimestamp(m.Payload, uint64(now.UnixMilli()), p.cache.budget(hold))
 	if err != nil {
@@ -102,7 +101,7 @@ func (p *plugin) Birth(mountpoint string, t sparkplug.Topic) *sparkplug.Birth {
 	if x := p.cache.get(key); bytes.Equal(x.payload, m.Payload) {
 		return x.birth
 	}
-	hold, size := p.cache.pool.Hold(m.Owner), int64(300+len(key.topic)+len(m.Payload))
+	hold, size := p.cache.pool.Hold(ledger.Payer(mountpoint, m.Owner)), int64(300+len(key.topic)+len(m.Payload))
 	budget := p.cache.budget(hold)
 	if budget(size) != nil {
 		return nil
@@ -147,7 +146,7 @@ type cache struct {
 	pool *ledger.Pool // also has the payloads that are being read
 
 	mu     sync.RWMutex
-	births map[place]parsed
+	births map[string]map[string]parsed // by mountpoint and topic; without empty maps
 }
 
 // place names a certificate.
@@ -163,7 +162,7 @@ type parsed struct {
 func (c *cache) get(key place) parsed {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.births[key]
+	return c.births[key.mountpoint][key.topic]
 }
 
 // put adds or replaces a birth.
@@ -171,10 +170,26 @@ func (c *cache) put(key place, x parsed) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.births == nil {
-		c.births = map[place]parsed{}
+		c.births = map[string]map[string]parsed{}
 	}
-	c.births[key].memory.Close()
-	c.births[key] = x
+	if c.births[key.mountpoint] == nil {
+		c.births[key.mountpoint] = map[string]parsed{}
+	}
+	births := c.births[key.mountpoint]
+	births[key.topic].memory.Close()
+	births[key.topic] = x
+}
+
+// clear removes all births.
+func (c *cache) clear() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, births := range c.births {
+		for _, x := range births {
+			x.memory.Close()
+		}
+	}
+	c.births = nil
 }
 
 // Errors of cache.budget.
@@ -190,30 +205,67 @@ func (c *cache) budget(hold *ledger.Hold) sparkplug.Budget {
 		if limit := c.pool.Capacity(); limit > 0 && hold.Size()+bytes > limit/2 {
 			return errTooLarge
 		}
-		for hold.Reserve(bytes) != nil {
-			if !c.evict() {
+		for {
+			err := hold.Reserve(bytes)
+			if err == nil {
+				return nil
+			}
+			own := hold.Principal().Identity().Mountpoint
+			from := own
+			if !errors.Is(err, ledger.ErrTenantMemory) { // the births of others are not the cause of that
+				from = c.largest(own)
+			}
+			if !c.evict(from) && from == own {
 				return errBusy
 			}
 		}
-		return nil
 	}
 }
 
-// evict removes a birth, and reports whether there was one. Of a few random ones, it takes that whose owner has the most.
-func (c *cache) evict() bool {
+// largest returns the mountpoint with births that has the most of the pool. It returns own if there is none, or if own has no
+// births and the payloads that it is reading fill more than half of the pool.
+func (c *cache) largest(own string) string {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	mountpoint, most, rest := own, int64(-1), c.pool.Used()
+	if c.births[own] == nil {
+		reading := c.pool.UsedIn(own)
+		if reading > c.pool.Capacity()/2 {
+			return own
+		}
+		rest -= reading
+	}
+	for name := range c.births {
+		has := c.pool.UsedIn(name)
+		rest -= has
+		if has > most {
+			mountpoint, most = name, has
+		}
+	}
+	if c.births[""] != nil && rest > most { // the ledger has no sum for the default mountpoint
+		return ""
+	}
+	return mountpoint
+}
+
+// evict removes a birth of a mountpoint, and reports whether there was one. Of a few random ones, it takes that whose owner has the most.
+func (c *cache) evict(mountpoint string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	victim, most, candidates := place{}, int64(-1), 16
-	for key, x := range c.births {
+	births, victim, most, candidates := c.births[mountpoint], "", int64(-1), 16
+	for topic, x := range births {
 		if has := c.pool.UsedBy(x.memory.Principal()); has > most {
-			victim, most = key, has
+			victim, most = topic, has
 		}
 		candidates--
 		if candidates == 0 {
 			break
 		}
 	}
-	c.births[victim].memory.Close()
-	delete(c.births, victim)
+	births[victim].memory.Close()
+	delete(births, victim)
+	if len(births) == 0 {
+		delete(c.births, mountpoint)
+	}
 	return most >= 0
 }

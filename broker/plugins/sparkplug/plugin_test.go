@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
@@ -114,5 +116,25 @@ func TestSink_UsesTheBirthOfEachMessageAfterARestart(t *testing.T) {
 	}
 	if strings.Join(got, " ") != `{} {"a":-1} {"b":-1}` {
 		t.Errorf("got %s", received.String())
+	}
+}
+
+func TestCache_TenantEvictsItsOwnBirths(t *testing.T) {
+	l := &ledger.Ledger{IsTenant: func(string) bool { return true }}
+	l.LimitTenants(func() int64 { return 3 << 20 })
+	c := cache{pool: l.Pool(ledger.Budget{Name: "births", Resource: ledger.Memory, Limit: func() int64 { return 400_000 }})}
+	add := func(mountpoint string, n int, size int64) {
+		for i := range n {
+			if hold := c.pool.Hold(ledger.Mountpoint(mountpoint)); c.budget(hold)(size) == nil {
+				c.put(place{mountpoint, strconv.Itoa(i)}, parsed{memory: hold})
+			}
+		}
+	}
+	add("beta", 200, 100)
+	add("acme", 100, 100_000)
+	l.TenantMemory().Charge(ledger.Mountpoint("acme"), 1<<20)
+	add("acme", 1, 100_000)
+	if has := c.pool.UsedIn("beta"); has != 200*100 {
+		t.Errorf("the other tenant has %d of 200 births left", has/100)
 	}
 }

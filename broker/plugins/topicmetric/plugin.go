@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt/jsonpath"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/telemetry/metric"
@@ -81,7 +82,7 @@ func (p *plugin) Reload(context.Context) error {
 		r := rules[name]
 		n := len(r.specs(name))
 		service.Observers = append(service.Observers, broker.Observer{Mountpoint: r.Mountpoint, Filter: r.Filter,
-			Observe: newMeter(&r, families[:n]).observe})
+			Observe: newMeter(&r, families[:n], p.host.Tenants()).observe})
 		families = families[n:]
 	}
 	if err := p.host.SetService(owner, service); err != nil {
@@ -98,17 +99,20 @@ func (p *plugin) Stop(context.Context) error {
 
 // meter updates the metrics of one rule. Immutable.
 type meter struct {
-	families  []*metric.Family // in the order of Rule.specs
-	wildcards []int            // the levels that are labels
-	rest      bool             // the last of them is #
-	perTopic  bool
-	path      jsonpath.Path
-	whole     bool
-	pattern   *regexp.Regexp // replaces path; may be nil
+	families   []*metric.Family // in the order of Rule.specs
+	tenants    *tenancy.Accounts
+	mountpoint string
+	wildcards  []int // the levels that are labels
+	rest       bool  // the last of them is #
+	perTopic   bool
+	path       jsonpath.Path
+	whole      bool
+	pattern    *regexp.Regexp // replaces path; may be nil
 }
 
-func newMeter(r *Rule, families []*metric.Family) *meter {
-	m := &meter{families: families, rest: strings.HasSuffix(r.Filter, "#"), perTopic: r.PerTopic, whole: r.Value == wholePayload}
+func newMeter(r *Rule, families []*metric.Family, tenants *tenancy.Accounts) *meter {
+	m := &meter{families: families, tenants: tenants, mountpoint: r.Mountpoint,
+		rest: strings.HasSuffix(r.Filter, "#"), perTopic: r.PerTopic, whole: r.Value == wholePayload}
 	m.path, _ = r.path() // CheckConfig has accepted it
 	if r.Pattern != "" {
 		m.pattern, m.whole = regexp.MustCompile(r.Pattern), true
@@ -126,17 +130,21 @@ func (m *meter) observe(now time.Time, topic string, payload []byte) {
 	if !m.perTopic {
 		counted = nil
 	}
-	m.families[messages].Add(now, 1, counted...)
-	m.families[bytes].Add(now, float64(len(payload)), counted...)
+	var tenant string // has a share of metrics.max_series
+	if m.tenants.Of(m.mountpoint) != nil {
+		tenant = m.mountpoint
+	}
+	m.families[messages].For(tenant).Add(now, 1, counted...)
+	m.families[bytes].For(tenant).Add(now, float64(len(payload)), counted...)
 	if len(m.families) <= gauge {
 		return
 	}
 	if len(payload) == 0 { // as it deletes a retained message
 		m.families[gauge].Remove(labels...)
 	} else if v, ok := m.number(payload); ok {
-		m.families[gauge].Set(now, v, labels...)
+		m.families[gauge].For(tenant).Set(now, v, labels...)
 	} else {
-		m.families[invalid].Add(now, 1, counted...)
+		m.families[invalid].For(tenant).Add(now, 1, counted...)
 	}
 }
 

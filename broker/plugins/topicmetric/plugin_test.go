@@ -3,6 +3,7 @@ package topicmetric_test
 import (
 	"errors"
 	"net"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/topicmetric"
@@ -145,4 +147,18 @@ func TestInvalidSettings(t *testing.T) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
+}
+
+func TestTenantHasAShareOfAllSeries(t *testing.T) {
+	run(t, []string{"listener.tcp.default.mountpoint=acme", "topic_metric.t.mountpoint=acme", "topic_metric.t.filter=+", "topic_metric.t.value=v",
+		"metrics.max_series=100"}, func(r *rig) {
+		r.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+		for i := range 200 {
+			r.send(strconv.Itoa(i), `{"v":1}`)
+		}
+		timetest.Sleep(time.Second)
+		if n := strings.Count(r.Admin("metrics show"), ".custom_t"); n < 80 || n > 95 {
+			r.t.Errorf("the tenant has %d of 100 series", n)
+		}
+	})
 }
