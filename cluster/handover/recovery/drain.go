@@ -5,10 +5,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -140,6 +142,12 @@ func (r *Recovery) Draining(name string) bool {
 	return false
 }
 
+// flushKey names the drains that share a request to a member. Each tenant has its own, because it can stall its channel of the link.
+type flushKey struct {
+	member membership.Node
+	tenant string // "" = all other mountpoints
+}
+
 // Turn asks the members for what the drains still wait for, and ends those that are done. It also releases the tiebreaker
 // when that is possible. It does not block.
 func (r *Recovery) Turn() {
@@ -150,13 +158,14 @@ func (r *Recovery) Turn() {
 	nodes := r.nodes()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	waiting := map[membership.Node][]*drain{}
+	waiting := map[flushKey][]*drain{}
 	for d := range r.drains {
 		done := true
 		for _, n := range nodes {
 			done = done && d.flushed[n]
 			if !d.flushed[n] && !time.Now().Before(d.retry[n]) {
-				waiting[n] = append(waiting[n], d)
+				key := flushKey{n, fair.Tenant(d.memory)}
+				waiting[key] = append(waiting[key], d)
 			}
 		}
 		if done {
@@ -164,16 +173,17 @@ func (r *Recovery) Turn() {
 			r.node.Go(d.end)
 		}
 	}
-	for n, list := range waiting {
-		if !r.flushing[n] && (n == r.node.Self || r.members.Peer(n).Up()) {
-			r.flushing[n] = true
-			r.node.Go(func() { r.flush(n, nodes, list) })
+	for key, list := range waiting {
+		if n := key.member; !r.flushing[key] && (n == r.node.Self || r.members.Peer(n).Up()) {
+			r.flushing[key] = true
+			r.node.Go(func() { r.flush(key, nodes, list) })
 		}
 	}
 }
 
 // flush asks a member for its line and its earlier messages. The turn of this node itself also reports forks.
-func (r *Recovery) flush(n membership.Node, nodes []membership.Node, list []*drain) {
+func (r *Recovery) flush(key flushKey, nodes []membership.Node, list []*drain) {
+	n := key.member
 	ctx, cancel := context.WithTimeout(r.node.Context, time.Minute)
 	defer cancel()
 	each := func(f func(d *drain)) {
@@ -185,9 +195,9 @@ func (r *Recovery) flush(n membership.Node, nodes []membership.Node, list []*dra
 	}
 	// Messages may reach the present generation only by way of its earlier owners, so a line needs their records. Each
 	// earlier owner has its own records, and the present owner has those of all earlier owners.
-	owners := map[*drain]membership.Node{}
+	owners, mountpoints := map[*drain]membership.Node{}, map[string]bool{}
 	for _, d := range list {
-		owners[d] = r.table.Lookup(d.name).Node
+		owners[d], mountpoints[d.Key().Mountpoint] = r.table.Lookup(d.name).Node, true
 	}
 	silent := slices.DeleteFunc(slices.Clone(nodes), func(n membership.Node) bool {
 		p := r.members.Peer(n)
@@ -197,7 +207,7 @@ func (r *Recovery) flush(n membership.Node, nodes []membership.Node, list []*dra
 	err := call.ErrNoLink
 	if slices.ContainsFunc(list, complete) { // else the calls would cost commits for as long as the links are down
 		silent = r.CatchUp(ctx, nodes)
-		err = r.line(ctx, n, r.table.Marks(nodes...), func(a lineAnswer) {
+		err = r.line(ctx, n, r.table.Marks(nodes...), slices.Sorted(maps.Keys(mountpoints)), func(a lineAnswer) {
 			each(func(d *drain) {
 				if _, known := d.lines[n]; !known && complete(d) {
 					d.lines[n] = a.Line
@@ -221,7 +231,7 @@ func (r *Recovery) flush(n membership.Node, nodes []membership.Node, list []*dra
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.flushing, n)
+	delete(r.flushing, key)
 	r.node.Wake()
 }
 

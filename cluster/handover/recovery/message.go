@@ -15,6 +15,8 @@ type lineRequest struct {
 	Marks table.Marks `cbor:"1,keyasint,omitempty"` // the records that the member must have first
 	// Flush makes the call wait until the caller has acknowledged the member's earlier messages.
 	Flush bool `cbor:"2,keyasint,omitempty"`
+	// Mountpoints limits Flush to their messages; empty = all. A member that does not know the field waits for all.
+	Mountpoints []string `cbor:"3,keyasint,omitempty"`
 }
 
 // lineAnswer is the answer to call.Line.

@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/members"
+	"github.com/lunemq/lunemq/cluster/forward/peer"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/handover/migrator"
@@ -47,14 +48,14 @@ type Recovery struct {
 	mu       sync.Mutex // a leaf; guards what follows, and the drains
 	probes   map[membership.Node]*probe
 	drains   map[*drain]struct{}
-	flushing map[membership.Node]bool // members that are being asked for the drains
+	flushing map[flushKey]bool // the calls of flush that run
 }
 
 // New returns a Recovery that handles its calls, and takes the drains of the migrator.
 func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls, migrator *migrator.Migrator) *Recovery {
 	r := &Recovery{node: n, table: t, members: m, calls: calls, migrator: migrator,
 		removed: map[membership.Node]*removal{}, probes: map[membership.Node]*probe{},
-		drains: map[*drain]struct{}{}, flushing: map[membership.Node]bool{}, passing: make(chan struct{}, 1)}
+		drains: map[*drain]struct{}{}, flushing: map[flushKey]bool{}, passing: make(chan struct{}, 1)}
 	learner, err := store.ReadRecord(n.Store, format.Learner)
 	r.learner.Store(learner != nil || err != nil) // a second promotion does no harm
 	migrator.Drain, migrator.RemovalPending = r.addDrain, r.RemovalPending
@@ -137,9 +138,9 @@ func (r *Recovery) serveReach(ctx context.Context, _ membership.Node, request []
 func (r *Recovery) LinkCut(n membership.Node) bool { return r.Probe(n) == Indirect }
 
 // line asks a member for the number above which its messages follow the records up to marks. It also waits
-// until this node has acknowledged the member's earlier messages.
-func (r *Recovery) line(ctx context.Context, n membership.Node, marks table.Marks, f func(lineAnswer)) error {
-	return r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{marks, true}), func(part []byte) error {
+// until this node has acknowledged the member's earlier messages in some mountpoints; nil = in all.
+func (r *Recovery) line(ctx context.Context, n membership.Node, marks table.Marks, mountpoints []string, f func(lineAnswer)) error {
+	return r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{marks, true, mountpoints}), func(part []byte) error {
 		var a lineAnswer
 		err := wire.Unmarshal(part, &a)
 		if err == nil {
@@ -180,7 +181,7 @@ func (r *Recovery) nodes() []membership.Node {
 // Flush returns when a member has all records that this node has, and this node has acknowledged all that it has sent before.
 // It reports whether that member is leaving the cluster.
 func (r *Recovery) Flush(ctx context.Context, n membership.Node) (leaving bool, err error) {
-	err = r.line(ctx, n, r.table.Marks(r.nodes()...), func(a lineAnswer) { leaving = a.Leaving })
+	err = r.line(ctx, n, r.table.Marks(r.nodes()...), nil, func(a lineAnswer) { leaving = a.Leaving })
 	return leaving, err
 }
 
@@ -201,14 +202,28 @@ func (r *Recovery) serveLine(ctx context.Context, from membership.Node, request 
 	_, err := w.Write(wire.Marshal(lineAnswer{Learner: r.learner.Load(), Marks: r.table.Marks(r.nodes()...), Line: r.node.Line(),
 		Revision: r.node.Directory.View().Revision, Applied: r.migrator.Revision(), Leaving: r.members.Leaving()}))
 	if p := r.members.Peer(from); q.Flush && p != nil && err == nil {
+		return awaitAcknowledged(ctx, p, q.Mountpoints)
+	}
+	return err
+}
+
+// awaitAcknowledged waits until a peer has acknowledged the earlier messages of some mountpoints; empty = of all.
+func awaitAcknowledged(ctx context.Context, p *peer.Peer, mountpoints []string) error {
+	if len(mountpoints) == 0 {
 		done := make(chan struct{})
 		p.After(func() { close(done) })
 		select {
 		case <-done:
 		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
-	return err
+	for _, mountpoint := range mountpoints {
+		if err := p.AwaitIn(ctx, mountpoint); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // parseSubscription reads a record of kind table.Subscription.
