@@ -117,8 +117,9 @@ func (m *Machine) resume(node membership.Node) {
 func (m *Machine) openLog() (*raftlog.Log, error) {
 	c, dir := &m.config, m.config.dir(theLog)
 	o := raftlog.Options{Self: c.Self.ID, Send: m.send, FailoverAfter: c.FailoverAfter, Failed: m.logFailed,
-		Short: func() bool { _, minFree := c.Disk.ShortDisk(); return minFree > 0 },
-		Low:   c.Disk.LowDisk, Log: c.Log, FS: c.Store.FS, CacheBytes: c.Store.CacheBytes, MemTables: c.Store.MemTables}
+		Short:     func() bool { _, minFree := c.Disk.ShortDisk(); return minFree > 0 },
+		NearlyLow: func() bool { return nearlyLow(c.Disk) },
+		Low:       c.Disk.LowDisk, Log: c.Log, FS: c.Store.FS, CacheBytes: c.Store.CacheBytes, MemTables: c.Store.MemTables}
 	m.resume(theLog)
 	cause := c.Store.MarkedDamage(dir)
 	m.replicated.Store(!c.Bootstrap && (cause == "" || c.ownReplicated())) // until its replica is open

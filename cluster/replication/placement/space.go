@@ -32,6 +32,13 @@ func spaceOn(w *pressure.Watch) space {
 	return enough
 }
 
+// nearlyLow is raftlog.Options.NearlyLow. Tenants can fill a disk until 1.5 times min_free_disk is free, and replicas must
+// still be able to catch up then. So the logs get half of that margin.
+func nearlyLow(w *pressure.Watch) bool {
+	free, minFree := w.ShortDisk()
+	return free < minFree+minFree/4
+}
+
 // disks are those of all machines, as this one knows them at a moment.
 type disks map[membership.Node]disk
 

@@ -25,16 +25,17 @@ import (
 // meanwhile, but no second turn.
 type core struct {
 	config
-	groups   []*group                // by ID
-	now      int                     // ticks
-	uptime   time.Duration           // at the start of this turn
-	beat     bool                    // this tick is the one in auditEvery at which audits and the heartbeats of idle groups are sent
-	nextBeat int                     // tick of the next one
-	low      bool                    // the disk has little space
-	short    bool                    // see Options.Short
-	refused  map[membership.Node]int // tick of the first refused connection since the last frame
-	after    []response              // to be delivered once this turn's writes are on disk
-	out      output
+	groups    []*group                // by ID
+	now       int                     // ticks
+	uptime    time.Duration           // at the start of this turn
+	beat      bool                    // this tick is the one in auditEvery at which audits and the heartbeats of idle groups are sent
+	nextBeat  int                     // tick of the next one
+	low       bool                    // the disk has little space
+	short     bool                    // see Options.Short
+	nearlyLow bool                    // see Options.NearlyLow
+	refused   map[membership.Node]int // tick of the first refused connection since the last frame
+	after     []response              // to be delivered once this turn's writes are on disk
+	out       output
 }
 
 // config is constant.

@@ -161,7 +161,7 @@ func (g *group) active(id uint64) bool {
 // disk it needs a snapshot instead.
 func (g *group) needed() uint64 {
 	index := g.log.last
-	if g.core.low {
+	if g.core.low || g.core.nearlyLow {
 		return index
 	}
 	for id, p := range g.node.Status().Progress { // none unless this replica leads

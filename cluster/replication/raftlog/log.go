@@ -39,6 +39,9 @@ type Options struct {
 	// Short reports whether the disk is close to Low, or beyond. The logs then keep only a sixteenth of LogBytes for replicas that
 	// are away. It must not block. nil = never.
 	Short func() bool
+	// NearlyLow reports whether a Short disk is about to be Low, or beyond. The logs then keep no more for replicas that are catching
+	// up than for those that are away. It must not block. nil = never.
+	NearlyLow func() bool
 	// Failed, if set, is called once if the disk or a state machine has failed. This machine then
 	// neither votes nor appends. A damaged state machine stops only its replica: see Status.Stopped.
 	// Failed must not wait for Log.Close or Group.Drop.
@@ -95,6 +98,7 @@ func newClock(now time.Time) clock {
 func (k *clock) advance(now time.Time, c *core, o *Options) {
 	for ; k.planned > 0 && !now.Before(k.next); k.planned-- {
 		c.short = o.Short != nil && o.Short()
+		c.nearlyLow = o.NearlyLow != nil && o.NearlyLow()
 		c.tick(o.Low())
 		k.next = k.next.Add(tick)
 	}

@@ -725,3 +725,36 @@ func TestCut_ShortDisk(t *testing.T) {
 	w.idle, m.short = true, true
 	w.until(t, "it is cut", 20, func() bool { return len(m.groups[0].log.parts) <= fewParts })
 }
+
+// TestCut_NearlyLowDisk: the log for a replica that lags survives a short disk, but gives way before that is low.
+func TestCut_NearlyLowDisk(t *testing.T) {
+	w := steady(t)
+	leader, m := w.leader(), w.follower()
+	m.full, leader.short = true, true
+	w.until(t, "a long log", 2000, func() bool { return len(leader.groups[0].log.parts) > 2*logParts })
+	leader.core.nearlyLow = true
+	w.until(t, "it is cut", 20, func() bool { return len(leader.groups[0].log.parts) <= fewParts })
+	m.full, leader.core.nearlyLow = false, false
+	w.until(t, "the replica is current", 1000, w.whole)
+}
+
+// TestInflight_LargeEntries: what is under way to a replica that does not answer is limited in bytes, not only in messages.
+func TestInflight_LargeEntries(t *testing.T) {
+	const size = 4 * maxEntry
+	w := steady(t)
+	leader, m := w.leader(), w.follower()
+	g, r := leader.groups[0], leader.states[0].run
+	leader.states[0].run, w.idle = nil, true // no other proposals
+	w.simulate(5 * stepsPerTick)
+	w.separate(m, true)
+	committed := 0
+	for i := range 6 {
+		body := append(fmt.Appendf(nil, "%d.%d ", r.number, w.proposed+i), make([]byte, size)...)
+		g.propose(proposal{run: r.index, body: body, done: func(error) { committed++ }})
+	}
+	w.until(t, "the others commit", 40, func() bool { return committed == 6 })
+	p := g.node.Status().Progress[m.groups[0].log.self]
+	if sent, want := p.Next-1-p.Match, uint64(16*maxEntry/size); sent != want {
+		t.Errorf("%d entries are under way, want %d", sent, want)
+	}
+}
