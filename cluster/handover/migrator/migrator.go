@@ -52,8 +52,8 @@ type Migrator struct {
 
 	mu       sync.Mutex
 	machine  *migration.Machine
-	sessions map[string]*session // those that are migrating, or have migrated recently
-	marks    map[markKey]bool    // those that wait, see beginMark
+	sessions map[string]*session            // those that are migrating, or have migrated recently
+	marks    map[markKey]*migration.Message // those that wait, with their successors; see beginMark
 	notices  map[noticeKey]*notice
 	storms   map[transfer.Lane]*storm
 	windows  map[transfer.Lane]window
@@ -74,7 +74,7 @@ func New(n *local.Node, tb *table.Table, peers *members.Members, calls *call.Cal
 	m := &Migrator{node: n, table: tb, members: peers, calls: calls, transfers: transfers, sessions: map[string]*session{},
 		storms: map[transfer.Lane]*storm{}, windows: map[transfer.Lane]window{}, admitted: map[string]chan struct{}{},
 		remainders: map[uint64]*remainder{}, orphans: map[string][]*remainder{}, notices: map[noticeKey]*notice{},
-		appended: uint64(membership.FirstSeq(n.Incarnation)), marks: map[markKey]bool{},
+		appended: uint64(membership.FirstSeq(n.Incarnation)), marks: map[markKey]*migration.Message{},
 		memory: n.MemoryPool("migrations", 8), recording: n.MemoryPool("migration_messages", 8)}
 	records, err := readRecords(n)
 	if err != nil {

@@ -371,25 +371,33 @@ func (m *Migrator) sendDurably(to membership.Node, msg *migration.Message, b *st
 	}
 }
 
-// markKey is equal for the Marks that answer repetitions of an Announce.
+// markKey is equal for the Marks of a session that wait for the same nodes, and answer the same incarnation of an owner.
 type markKey struct {
 	client                 string
 	owner, earlier, member membership.Node
-	id, run                uint64
+	run                    uint64
 	recover                bool
 }
 
-// beginMark reports whether no equal Mark is waiting. Otherwise that one is to be repeated.
-func (m *Migrator) beginMark(key markKey) bool {
+// markBytes is about the memory of a waiting Mark and its successor, without their names.
+const markBytes = 2 << 10
+
+// beginMark reports whether no Mark with that key is waiting. Otherwise msg is to follow it, unless that of a later migration does:
+// the owner ignores all others.
+func (m *Migrator) beginMark(key markKey, msg *migration.Message) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_, waits := m.marks[key]
-	m.marks[key] = waits
+	next, waits := m.marks[key]
+	if !waits {
+		m.marks[key] = nil
+	} else if next == nil || int64(msg.ID-next.ID) >= 0 { // the IDs of a node grow, and may wrap around
+		m.marks[key] = msg
+	}
 	return !waits
 }
 
-// endMark reports whether a Mark is to be repeated.
-func (m *Migrator) endMark(key markKey) bool {
+// endMark returns the Mark that is to follow, or nil.
+func (m *Migrator) endMark(key markKey) *migration.Message {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	defer delete(m.marks, key)
@@ -398,10 +406,11 @@ func (m *Migrator) endMark(key markKey) bool {
 
 // sendMark sends a Mark when the new owner and the earlier one have acknowledged all messages that were routed before.
 func (m *Migrator) sendMark(owner, earlier membership.Node, msg *migration.Message) {
-	key := markKey{msg.Client, owner, earlier, msg.Member, msg.ID, msg.Run, msg.Recover}
-	if !m.beginMark(key) {
+	key := markKey{msg.Client, owner, earlier, msg.Member, msg.Run, msg.Recover}
+	if !m.beginMark(key, msg) {
 		return
 	}
+	memory := m.HoldMemory(msg.Client, int64(markBytes+2*len(msg.Client)))
 	for msg.Recover && m.RemovalPending() {
 		if !m.node.Sleep(m.node.Context, retryFetch) {
 			return
@@ -417,8 +426,9 @@ func (m *Migrator) sendMark(owner, earlier membership.Node, msg *migration.Messa
 	}
 	after(owner, func() {
 		after(earlier, func() {
-			if again := *msg; m.endMark(key) {
-				defer m.node.Go(func() { m.sendMark(owner, earlier, &again) })
+			memory.Close()
+			if next := m.endMark(key); next != nil {
+				defer m.node.Go(func() { m.sendMark(owner, earlier, next) })
 			}
 			if earlier == m.node.Self {
 				m.message(earlier, msg)
