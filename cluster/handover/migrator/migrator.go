@@ -63,6 +63,7 @@ type Migrator struct {
 	orphans map[string][]*remainder
 	// releasing is the number of remainders that were taken from orphans, and are being forwarded.
 	releasing int
+	released  map[string]*orphanQueue // by tenant; "" = all other mountpoints
 	// appended is the number of the last entry that was appended to any of these.
 	appended uint64
 	// admitted has the clients between the answer of Connect and Attached, which closes the channel.
@@ -74,7 +75,7 @@ func New(n *local.Node, tb *table.Table, peers *members.Members, calls *call.Cal
 	m := &Migrator{node: n, table: tb, members: peers, calls: calls, transfers: transfers, sessions: map[string]*session{},
 		storms: map[transfer.Lane]*storm{}, windows: map[transfer.Lane]window{}, admitted: map[string]chan struct{}{},
 		remainders: map[uint64]*remainder{}, orphans: map[string][]*remainder{}, notices: map[noticeKey]*notice{},
-		appended: uint64(membership.FirstSeq(n.Incarnation)), marks: map[markKey]*migration.Message{},
+		appended: uint64(membership.FirstSeq(n.Incarnation)), marks: map[markKey]*migration.Message{}, released: map[string]*orphanQueue{},
 		memory: n.MemoryPool("migrations", 8), recording: n.MemoryPool("migration_messages", 8)}
 	records, err := readRecords(n)
 	if err != nil {

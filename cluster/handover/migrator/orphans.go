@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
@@ -47,6 +48,7 @@ func (m *Migrator) keepOrphan(client string, since int64, msg *mqtt.Message, d m
 	if len(list) == 0 || list[len(list)-1].restored || since != 0 && since != list[len(list)-1].Orphaned {
 		list = append(list, &remainder{Client: client, ID: rand.Uint64(), UpTo: math.MaxUint64, Orphaned: cmp.Or(since, time.Now().Unix())})
 		m.orphans[client] = list
+		m.chargeOrphans(list[len(list)-1])
 	}
 	m.appendTo(list[len(list)-1], msg, d, b)
 	return true
@@ -64,18 +66,51 @@ func (m *Migrator) releaseOrphans(client string) {
 	defer m.mu.Unlock()
 	for _, o := range m.orphans[client] {
 		m.releasing++
-		m.node.Go(func() {
-			for {
-				if m.forward(o) == nil || !m.node.Sleep(m.node.Context, retryStore) {
-					break
-				}
-			}
-			m.mu.Lock()
-			defer m.mu.Unlock()
-			m.releasing--
-		})
+		tenant := fair.Tenant(o.memory)
+		q := m.released[tenant]
+		if q == nil {
+			q = &orphanQueue{}
+			m.released[tenant] = q
+		}
+		q.waiting = append(q.waiting, o)
+		if tenant == "" || q.workers < largeQueues {
+			q.workers++
+			m.node.Go(func() { m.forwardOrphans(q) })
+		}
 	}
 	delete(m.orphans, client)
+}
+
+// orphanQueue has the released orphans of a tenant. Those of all sessions of a node are released at once, so they do not get a
+// goroutine each. Guarded by Migrator.mu.
+type orphanQueue struct {
+	waiting []*remainder
+	workers int
+}
+
+// forwardOrphans runs until q is empty, or the node stops.
+func (m *Migrator) forwardOrphans(q *orphanQueue) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for len(q.waiting) > 0 && !m.node.Stopped() {
+		o := q.waiting[0]
+		q.waiting[0], q.waiting = nil, q.waiting[1:]
+		m.mu.Unlock()
+		for m.forward(o) != nil && m.node.Sleep(m.node.Context, retryStore) {
+		}
+		m.mu.Lock()
+		o.memory.Close()
+		m.releasing--
+	}
+	q.workers--
+}
+
+// chargeOrphans charges the memory of a remainder with orphans. Its messages are only in the store. Called with the lock held.
+func (m *Migrator) chargeOrphans(o *remainder) {
+	const remainderBytes = 512
+	if o.memory == nil {
+		o.memory = m.HoldMemory(o.Client, int64(remainderBytes+len(o.Client)))
+	}
 }
 
 // HasOrphans reports whether this node stores orphans, including those that it is forwarding.
@@ -103,6 +138,7 @@ func (m *Migrator) PassOrphans(ctx context.Context, to *peer.Peer) error {
 				m.mu.Unlock()
 				return err
 			}
+			o.memory.Close()
 		}
 	}
 	return nil

@@ -95,6 +95,11 @@ func (m *Migrator) Start() error {
 	}))
 	stale.Submit(m.node.Store, m.node.Committed)
 	m.mu.Lock()
+	for _, list := range m.orphans {
+		for _, o := range list {
+			m.chargeOrphans(o)
+		}
+	}
 	for _, r := range m.remainders {
 		m.node.Go(func() { m.keep(r) })
 	}

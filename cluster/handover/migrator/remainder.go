@@ -34,6 +34,7 @@ type remainder struct {
 	// Bytes is the size that the backlog had at first. What is left of it stays charged to its tenant, also after a restart.
 	Bytes  int64        `cbor:"9,keyasint,omitempty"`
 	charge *ledger.Hold // nil unless it is a backlog
+	memory *ledger.Hold // nil unless it has a tenant's orphans
 
 	// Guarded by Migrator.mu:
 	After uint64 `cbor:"5,keyasint,omitempty"`
