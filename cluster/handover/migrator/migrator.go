@@ -89,6 +89,7 @@ func New(n *local.Node, tb *table.Table, peers *members.Members, calls *call.Cal
 		return nil, err
 	}
 	tb.Watch(m.watch)
+	transfers.SetPool(transfer.TenantPool(n, "migration_pages", 32))
 	transfers.Hold(transfer.Backlog, m.servePage)
 	calls.Handle(call.Wanted, m.serveWanted)
 	calls.Handle(call.Queue, m.sendQueue)

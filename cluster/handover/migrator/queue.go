@@ -80,10 +80,11 @@ func (m *Migrator) sendQueue(ctx context.Context, from membership.Node, request 
 	}
 	r.After = r.UpTo
 	if !all.LIFO && all.Bytes > m.transfers.PageSize() {
-		head, err := m.transfers.Read(key, all.Sent, r.UpTo) // behind the messages in flight
+		head, err := m.transfers.ReadToSend(ctx, key.Mountpoint, key, all.Sent, r.UpTo) // behind the messages in flight
 		if err != nil {
 			return err
 		}
+		head.Release()
 		r.After = head.Through
 		all.Messages, all.Bytes = all.Messages-len(head.Entries), all.Bytes-head.Entries.Size()
 	}
@@ -110,12 +111,12 @@ func (m *Migrator) sendQueue(ctx context.Context, from membership.Node, request 
 		return err
 	}
 	if r.After == r.UpTo {
-		return m.transfers.Each(key, 0, all.Last, send)
+		return m.transfers.Send(ctx, key, 0, all.Last, send)
 	}
-	if err := m.transfers.Each(key, 0, r.After, send); err != nil || r.UpTo == all.Last {
+	if err := m.transfers.Send(ctx, key, 0, r.After, send); err != nil || r.UpTo == all.Last {
 		return err
 	}
-	return m.transfers.Each(key, r.UpTo, all.Last, send)
+	return m.transfers.Send(ctx, key, r.UpTo, all.Last, send)
 }
 
 // fetch copies the queue of a session that comes here.
@@ -150,7 +151,7 @@ func (w *worker) fetch(from membership.Node, id uint64) {
 
 // copyQueue stores the answer to a request, and returns the number of the queue's last message.
 func (w *worker) copyQueue(from membership.Node, q queueRequest) (last uint64, err error) {
-	err = w.migrator.calls.Call(w.migrator.node.Context, from, call.Queue, wire.Marshal(q), func(part []byte) error {
+	err = w.migrator.transfers.Receive(w.migrator.node.Context, w.session.lane(from), call.Queue, wire.Marshal(q), func(part []byte) error {
 		var p queuePage
 		if err := wire.Unmarshal(part, &p); err != nil {
 			return err

@@ -163,12 +163,15 @@ func (m *Migrator) servePage(_ membership.Node, q transfer.Request) (*transfer.P
 	if err := m.awaitAppends(r); err != nil {
 		return nil, err
 	}
-	p, err := m.transfers.Read(r.key(), q.After, q.UpTo)
+	p, err := m.transfers.ReadToSend(m.node.Context, format.ParseSession(r.Client).Mountpoint, r.key(), q.After, q.UpTo)
+	if err != nil {
+		return nil, err
+	}
 	p.Inbound = nil // the session has taken them along
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r.served.through, r.served.bytes = p.Through, uint64(p.Entries.Size())
-	return p, err
+	return p, nil
 }
 
 // wantedRequest is the request of call.Wanted, which the holder of a remainder sends.

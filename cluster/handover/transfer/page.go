@@ -23,6 +23,8 @@ type Page struct {
 	Inbound []uint16 `cbor:"3,keyasint,omitempty"`
 	// Spool is the spool.Target of the entries of an Outbox.
 	Spool string `cbor:"4,keyasint,omitempty"`
+
+	release func() // see ReadToSend
 }
 
 // Read returns the first page of a stored queue's entries above the number after and up to upTo.
@@ -47,12 +49,18 @@ func (t *Transfers) Read(key mqtt.SessionKey, after, upTo uint64) (*Page, error)
 
 // Each calls f with all pages of such a range. There is at least one.
 func (t *Transfers) Each(key mqtt.SessionKey, after, upTo uint64, f func(p *Page) error) error {
+	return eachPage(after, upTo, func(after uint64) (*Page, error) { return t.Read(key, after, upTo) }, f)
+}
+
+func eachPage(after, upTo uint64, read func(after uint64) (*Page, error), f func(p *Page) error) error {
 	for {
-		p, err := t.Read(key, after, upTo)
+		p, err := read(after)
 		if err != nil {
 			return err
 		}
-		if err := f(p); err != nil || p.Through == upTo {
+		err = f(p)
+		p.Release()
+		if err != nil || p.Through == upTo {
 			return err
 		}
 		after = p.Through

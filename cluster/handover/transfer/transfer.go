@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
@@ -40,11 +41,13 @@ const pagesPerLane = 4
 
 // Transfers are the transfers to and from this node. Safe for concurrent use.
 type Transfers struct {
-	node    *local.Node
-	calls   *call.Calls
-	linked  func(membership.Node) bool
-	holders [kinds]Holder
-	turns   Turns
+	node      *local.Node
+	calls     *call.Calls
+	linked    func(membership.Node) bool
+	holders   [kinds]Holder
+	turns     Turns
+	sending   fair.Gate  // its pool also has the pages that are received
+	receiving fair.Slots // of large pages
 }
 
 // New returns Transfers without holders. linked reports whether a link to another node is open.
@@ -72,6 +75,7 @@ func (t *Transfers) serve(_ context.Context, from membership.Node, request []byt
 	}
 	p, err := t.holders[q.Kind](from, q)
 	if err == nil {
+		defer p.Release()
 		_, err = w.Write(wire.Marshal(p))
 	}
 	return err
@@ -84,8 +88,13 @@ func (t *Transfers) Fetch(ctx context.Context, from Lane, q Request, commit func
 	if from.Node != t.node.Self && !t.linked(from.Node) {
 		return call.ErrNoLink
 	}
+	in := t.incoming(from)
+	defer in.reset()
+	if err := t.calls.CallInPieces(ctx, from.Node, call.Page, wire.Marshal(q), func(piece []byte, _ bool) error { return in.add(ctx, piece) }); err != nil {
+		return err
+	}
 	var p Page
-	if err := t.calls.Call(ctx, from.Node, call.Page, wire.Marshal(q), func(part []byte) error { return wire.Unmarshal(part, &p) }); err != nil {
+	if err := wire.Unmarshal(in.data, &p); err != nil {
 		return err
 	}
 	if p.Through > q.UpTo || p.Through <= q.After && p.Through != q.UpTo {
