@@ -102,6 +102,7 @@ func (w *worker) subscribe(msg *migration.Message) {
 		w.session.emptyQueue = &migration.Message{Type: migration.Queue, Client: msg.Client, ID: msg.ID, Number: msg.Number}
 	}
 	rec := r.Session(w.session.key)
+	defer w.migrator.HoldMemory(w.session.name, recordBytes(rec)).Close()
 	err := cmp.Or(owner.End(), r.End())
 	if err == nil {
 		rebase(rec, time.Since(time.UnixMilli(msg.Payload().Sent)))

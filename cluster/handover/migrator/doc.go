@@ -4,6 +4,7 @@
 //	migrator.go  events: connections, links, messages of other nodes
 //	session.go   the steps of one session, in their order
 //	window.go    how many migrate at a time
+//	reserve.go   how many bytes of their records
 //	storm.go     what waits while very many do
 //	leave.go     steps of the old owner
 //	arrive.go    steps of the new owner

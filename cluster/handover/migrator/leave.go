@@ -30,12 +30,15 @@ func (w *worker) disconnect() {
 }
 
 // describe sets the payload and Number of a Ready. It returns false if the session has ended, as one without expiry does
-// with its connection.
-func (w *worker) describe(msg *migration.Message, p *migration.Payload) bool {
+// with its connection, or if its record has to wait.
+func (w *worker) describe(ready *step, p *migration.Payload) bool {
 	rec, last := w.migrations.Record(w.session.key)
 	c := w.migrator.table.Lookup(w.session.name)
 	if rec == nil {
 		w.session.Ended(false)
+		return false
+	}
+	if !w.session.reserveRecord(ready, rec) {
 		return false
 	}
 	empty := w.migrations.IsEmpty(w.session.key) // later messages are recorded, and leave passes them on
@@ -43,7 +46,7 @@ func (w *worker) describe(msg *migration.Message, p *migration.Payload) bool {
 		w.session.generation, w.session.epoch = c.Generation, epochOf(c)
 		p.Empty = empty && w.session.backlog == nil
 	})
-	msg.Number, p.Sent, p.Revision = last, time.Now().UnixMilli(), w.migrator.node.Directory.View().Revision
+	ready.Message.Number, p.Sent, p.Revision = last, time.Now().UnixMilli(), w.migrator.node.Directory.View().Revision
 	p.Owner, p.Session = appendOwnership(nil, &c), format.AppendSession(nil, rec)
 	return true
 }

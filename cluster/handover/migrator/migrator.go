@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
@@ -46,6 +47,7 @@ type Migrator struct {
 	forwarding transfer.Turns // of a tenant's remainders
 	memory     *ledger.Pool   // see HoldMemory
 	recording  *ledger.Pool   // of session.recorded
+	departures fair.Gate      // see reservation
 	stopping   atomic.Bool
 	revision   atomic.Int64 // of the membership that the state machine has
 	holds      atomic.Int64 // sessions that were replaced, and still take messages
@@ -77,6 +79,7 @@ func New(n *local.Node, tb *table.Table, peers *members.Members, calls *call.Cal
 		remainders: map[uint64]*remainder{}, orphans: map[string][]*remainder{}, notices: map[noticeKey]*notice{},
 		appended: uint64(membership.FirstSeq(n.Incarnation)), marks: map[markKey]*migration.Message{}, released: map[string]*orphanQueue{},
 		memory: n.MemoryPool("migrations", 8), recording: n.MemoryPool("migration_messages", 8)}
+	m.departures.Pool = transfer.TenantPool(n, "migration_records", 32)
 	records, err := readRecords(n)
 	if err != nil {
 		return nil, err

@@ -58,6 +58,8 @@ type session struct {
 	decided   decisions
 	switched  chan struct{} // closed when migration.Machine.Switching ends; nil = not awaited
 
+	reservation *reservation // nil unless a large record is leaving
+
 	// What steps keep for later ones. Owned by the goroutine that carries out steps:
 	attached   bool                // the registry's client has the session as its Transit
 	claim      table.Ownership     // of the old owner, while the session arrives
@@ -144,6 +146,10 @@ func (s *session) follow() {
 	}
 	if s.state.Wanted && !state.Wanted && !state.Left {
 		s.stopRecording()
+	}
+	if r := s.reservation; r != nil && r.id != state.ID {
+		r.cancel()
+		s.reservation = nil
 	}
 	if state.Came != s.counted {
 		s.counted = state.Came
@@ -326,7 +332,7 @@ func (w *worker) send(st *step) {
 		}
 	case msg.Type == migration.Ready:
 		m.FlushWills(w.session.name)
-		if !w.describe(msg, &p) {
+		if !w.describe(st, &p) {
 			return
 		}
 		if len(msg.Former) > 0 { // the next owner relays the records of earlier owners with its ownership record
