@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
@@ -253,5 +254,35 @@ func TestSwitch_ChangesShareAMessage(t *testing.T) {
 		c = scenario.ExpectResumed(t, x.Node(2))
 		pub.Publish(packet.Publish{Topic: "b", QoS: 1, Payload: []byte("x")})
 		scenario.Expect(t, c, "x")
+	})
+}
+
+// TestSwitch_StaleNotice: the first owner keeps the subscriptions of the third, although those of the second reach it later.
+func TestSwitch_StaleNotice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 4)
+		c, pub := scenario.ConnectPair(x, 1, 4)
+		c.Subscribe(1, "old")
+		keepDetour := func() { // node 4 does not switch
+			scenario.CutLink(x, 2, 4)
+			scenario.CutLink(x, 3, 4)
+		}
+		keepDetour()
+		c = scenario.ExpectResumed(t, x.Node(2))
+		scenario.Sleep(5 * time.Second)
+		scenario.CutLink(x, 1, 2)
+		c.Send(&packet.Unsubscribe{PacketID: 4, Filters: []string{"old"}})
+		brokertest.Next[*packet.Unsuback](c)
+		scenario.Quiesce()
+		c = scenario.ExpectResumed(t, x.Node(3))
+		c.Subscribe(1, "b")
+		scenario.Quiesce()
+		x.Heal()
+		keepDetour()
+		scenario.Sleep(10 * time.Second)
+		pub.Publish(packet.Publish{Topic: "b", QoS: 1, Payload: []byte("x")})
+		scenario.Expect(t, c, "x")
+		x.Heal()
+		scenario.ExpectAtRest(t, x, 4)
 	})
 }
