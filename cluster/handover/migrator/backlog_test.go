@@ -708,3 +708,36 @@ func TestBacklog_SharedMessageFollows(t *testing.T) {
 		x.Heal()
 	})
 }
+
+// TestBacklog_ShareGroupWaitsForRoom: the backlog of an ended session exceeds the handoff queue for the other member's node, which is
+// cut off. The client's next session is on that node, or on another.
+func TestBacklog_ShareGroupWaitsForRoom(t *testing.T) {
+	for _, next := range []int{3, 2} {
+		t.Run(fmt.Sprint("node ", next), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x := &transit{t: t, Nodes: clustertest.Open(t, 4, clustertest.Options{QueuePage: 1, Set: []string{"cluster.spill_limit=1MB"}})}
+				member, _ := x.Node(1).Connect(scenario.Persistent("c"))
+				member.Subscribe(mqtt.ExactlyOnce, "$share/g/a")
+				member.Close()
+				scenario.Converge(x.Nodes)
+				want := padded(backlogSize, 20_000)
+				scenario.PublishEach(t, scenario.Publisher(x.Nodes, 1), want...)
+				x.addOfflineMember(mqtt.ExactlyOnce)
+				x.Slow(10 * time.Millisecond)
+				x.Node(next).Connect(persistentCleanStart("c"))
+				scenario.Sleep(500 * time.Millisecond)
+				scenario.CutLink(x.Nodes, 1, 3)
+				if scenario.Sleep(10 * time.Second); x.remainders(1) != 1 {
+					t.Error("the backlog has not waited")
+				}
+				x.Heal()
+				scenario.Converge(x.Nodes)
+				x.c.Client, _ = x.Node(3).Connect(scenario.Persistent("other"))
+				if got := scenario.ReceiveAll(t, x.c.Client); len(got) != len(want) || len(scenario.Distinct(got)) != len(want) {
+					t.Errorf("got %d of %d messages", len(got), len(want))
+				}
+				x.finish()
+			})
+		})
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
@@ -311,8 +312,11 @@ func (m *Migrator) forward(r *remainder) error {
 			defer m.forwarding.Await(transfer.Lane{Node: m.node.Self, Mountpoint: mountpoint}, largeQueues)()
 		}
 		err := m.transfers.Each(r.key(), after, r.UpTo, func(p *transfer.Page) error {
-			if !ended || slices.ContainsFunc(p.Entries, func(e store.Entry) bool { return e.Delivery.Share != nil }) {
-				m.awaitRoom(r.Client)
+			groups := groupsOf(p.Entries)
+			if ended && len(groups) > 0 && !m.awaitWithdrawal(r.Client) {
+				return m.node.Context.Err()
+			}
+			for !m.hasRoom(r.Client, ended, groups) && m.node.Sleep(m.node.Context, retryFetch) {
 			}
 			if err := m.node.Context.Err(); err != nil {
 				return err
@@ -333,9 +337,6 @@ func (m *Migrator) forward(r *remainder) error {
 			}
 			if ended && shared == nil {
 				return nil
-			}
-			if ended && !m.awaitWithdrawal(r.Client) {
-				return m.node.Context.Err()
 			}
 			flush := m.node.Registry.Migrations().PassOnShared(time.Now(), format.ParseSession(r.Client), shared, &b)
 			defer flush()
@@ -373,12 +374,27 @@ func (m *Migrator) awaitWithdrawal(client string) bool {
 	}
 }
 
-// awaitRoom waits until the handoff queue for the owner of a session has room for a page, or the node stops.
-func (m *Migrator) awaitRoom(client string) {
-	for {
-		p := m.members.Peer(m.table.Lookup(client).Node)
-		if p == nil || (recipient{m, p, client}).Room() || !m.node.Sleep(m.node.Context, retryFetch) {
-			return
+// groupsOf returns the share groups for which entries are.
+func groupsOf(entries []store.Entry) map[mqtt.Share]bool {
+	groups := map[mqtt.Share]bool{}
+	for _, e := range entries {
+		if e.Delivery.Share != nil {
+			groups[*e.Delivery.Share] = true
 		}
 	}
+	return groups
+}
+
+// hasRoom reports whether all handoff queues that a page may go to have room for it: that for the owner of its session, unless the
+// session has ended, and those for the members of its share groups. The router may choose any of these.
+func (m *Migrator) hasRoom(client string, ended bool, groups map[mqtt.Share]bool) bool {
+	mountpoint, owner := format.ParseSession(client).Mountpoint, m.members.Peer(m.table.Lookup(client).Node)
+	room := ended || owner == nil || owner.HasRoom(mountpoint)
+	for group := range groups {
+		m.node.Router.Members(mountpoint, group, func(member router.Subscriber) {
+			node, remote := member.(router.HandoffSubscriber)
+			room = room && (!remote || node.HasRoom(mountpoint))
+		})
+	}
+	return room
 }
