@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -56,6 +57,62 @@ func TestTenants_GossipYieldsToMessages(t *testing.T) {
 		if scenario.Sleep(5 * time.Second); x.Node(1).Tenants.Of("acme").Uncommitted.Load() != 0 {
 			t.Error("the tenant stays paused")
 		}
+	})
+}
+
+// overwriteRetained publishes 80 MB to 20 topics, at up to 100 MB a second.
+func overwriteRetained(c *brokertest.Client, prefix string) {
+	for i := range 800 {
+		c.Send(&packet.Publish{Topic: fmt.Sprint(prefix, i%20), Payload: slices.Repeat([]byte{byte(i)}, 100_000), Retain: true})
+		<-time.After(time.Millisecond)
+	}
+}
+
+// TestTenants_GossipWaitsForTheStore: a tenant overwrites retained messages faster than another node stores them. If it does so
+// at both nodes, they do not wait for each other.
+func TestTenants_GossipWaitsForTheStore(t *testing.T) {
+	for _, both := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			x, acme, beta := twoTenantsOnDisks(t, time.Millisecond)
+			x.Node(2).LimitDisk(20 << 20)
+			var floods sync.WaitGroup
+			floods.Go(func() { overwriteRetained(acme.pub, "r/") })
+			if both {
+				x.Node(1).LimitDisk(40 << 20)
+				floods.Go(func() { overwriteRetained(acme.sub, "s/") })
+			}
+			for range 4 {
+				scenario.Sleep(700 * time.Millisecond)
+				began, backlog := time.Now(), x.Node(2).Tenants.Of("acme").Uncommitted.Load()
+				if backlog > 10<<20 {
+					t.Errorf("%d bytes wait for the store", backlog)
+				}
+				scenario.PublishEach(t, beta.pub, "m")
+				beta.sub.Take()
+				if took := time.Since(began); took > 3*time.Second {
+					t.Errorf("the other tenant has waited for %v", took)
+				}
+			}
+			floods.Wait()
+			scenario.Sleep(5 * time.Second)
+			scenario.Converge(x)
+		})
+	}
+}
+
+// TestTenants_GossipToAStalledStore: new links add nothing to the backlog, and the tenant does not stay paused at its own node.
+func TestTenants_GossipToAStalledStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, _ := twoTenants(t)
+		x.Node(2).Stall()
+		overwriteRetained(acme.pub, "r/")
+		scenario.Sleep(time.Minute)
+		if backlog := x.Node(2).Tenants.Of("acme").Uncommitted.Load(); backlog > 5<<20 {
+			t.Errorf("%d bytes wait for the store", backlog)
+		}
+		x.Node(2).Kill()
+		x.Node(2).Start()
+		scenario.Converge(x)
 	})
 }
 

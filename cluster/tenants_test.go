@@ -37,8 +37,13 @@ func (byPrefix) AuthOnRegister(_ context.Context, q *hook.Register) (hook.Verdic
 type tenantPair struct{ sub, pub *brokertest.Client }
 
 func twoTenants(t *testing.T, set ...string) (x *clustertest.Nodes, acme, beta tenantPair) {
+	return twoTenantsOnDisks(t, 0, set...)
+}
+
+func twoTenantsOnDisks(t *testing.T, latency time.Duration, set ...string) (x *clustertest.Nodes, acme, beta tenantPair) {
 	x = clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.DiscardHandler), Set: append(set, "plugins.by_prefix=on", "allow_anonymous=off"),
-		Plugins: func() []broker.Plugin { return []broker.Plugin{brokertest.Hooks("by_prefix", byPrefix{})} },
+		DiskLatency: latency,
+		Plugins:     func() []broker.Plugin { return []broker.Plugin{brokertest.Hooks("by_prefix", byPrefix{})} },
 		Break: func(b *core.Broker) {
 			b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
 		}})

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -16,6 +17,7 @@ import (
 type slowStore struct {
 	store.Store
 	latency time.Duration // the longest time that a group of commits takes
+	rate    atomic.Int64  // see Node.LimitDisk
 
 	mu      sync.Mutex
 	queue   []slowCommit
@@ -27,6 +29,9 @@ type slowCommit struct {
 	batch store.Batch
 	done  func(error)
 }
+
+// LimitDisk has this incarnation commit at most so many bytes a second. It needs Options.DiskLatency.
+func (n *Node) LimitDisk(rate int64) { n.power.slow.rate.Store(rate) }
 
 // yield sometimes lets other goroutines run. It cannot sleep, because the caller may hold a mutex, which would stop
 // simulated time.
@@ -67,6 +72,9 @@ func (s *slowStore) write() {
 		}
 		<-time.After(rand.N(s.latency))
 		for i := range group {
+			if rate := s.rate.Load(); rate > 0 {
+				<-time.After(time.Duration(group[i].batch.Size()) * time.Second / time.Duration(rate))
+			}
 			group[i].done(s.apply(&group[i].batch))
 		}
 	}

@@ -7,6 +7,7 @@
 // Gossip comes first, then frames of Peer.Send, then messages. So a node knows a subscription before it gets a request
 // that depends on it, and has a retained message before its subscribers get the same message. Messages begin when the
 // other side has sent Open, which it does once its table is current. Tenants pause if their gossip displaces the rest (congestion.go).
+// The receiver reads their gossip no faster than it stores it.
 //
 // # Channels
 //

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bytes"
+	"net"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/beat"
@@ -65,6 +66,9 @@ func (r *reader) gossip(body []byte) error {
 	if err != nil {
 		return err
 	}
+	if records, is := m.(*gossip.Records); is && !r.awaitStore(records.Log) {
+		return net.ErrClosed
+	}
 	t := r.p.links.Table
 	t.Lock()
 	defer t.Unlock()
@@ -72,6 +76,28 @@ func (r *reader) gossip(body []byte) error {
 	err = t.Receive(r.p.Gossiped, r.p.ID, m)
 	t.Apply()
 	return err
+}
+
+// storePoll is the time between two checks of awaitStore.
+const storePoll = 5 * time.Millisecond
+
+// awaitStore stops reading while a log is backlogged. The link then fills, and the peer pauses the tenants that write records. It
+// returns false if the link has ended or the node stops.
+func (r *reader) awaitStore(l gossip.Log) bool {
+	n, t := r.p.node, r.p.links.Table
+	for {
+		t.Lock()
+		r.p.Gossiped = time.Now() // a node that starts must not conclude that it has all records
+		backlogged := t.Backlogged(l)
+		t.Unlock()
+		if !backlogged {
+			return true
+		}
+		r.pause() // earlier messages need not wait
+		if r.conn.link.Ended() || !n.Sleep(n.Context, storePoll) {
+			return false
+		}
+	}
 }
 
 // parse decodes a message.

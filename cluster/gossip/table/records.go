@@ -27,10 +27,11 @@ import (
 //	H NODE             its marks
 type records struct {
 	gossip.Memory
-	meter   meter
-	unsent  unsent
-	b       store.Batch
-	started bool // else this incarnation may yet be refused, and must not change the store
+	meter    meter
+	unsent   unsent
+	unstored unstored
+	b        store.Batch
+	started  bool // else this incarnation may yet be refused, and must not change the store
 
 	// The changes that are not in b yet:
 	pages map[page]struct{}
@@ -215,6 +216,7 @@ func (r *records) Put(l gossip.Log, x gossip.Record) {
 	}
 	r.meter.charge(&x, 1)
 	r.unsent.add(l, &x)
+	r.unstored.add(l, &x)
 	r.Memory.Put(l, x)
 }
 

@@ -69,6 +69,7 @@ func Open(n *local.Node) (*Table, error) {
 	disk.cached = func(writer membership.Node) bool { return writer != n.Self && n.HasReplicas(writer) }
 	if n.MemoryPool != nil {
 		disk.unsent = unsent{n.Self, n.Registry.Tenants, map[gossip.Log][]unsentRecord{}}
+		disk.unstored = newUnstored(n.Self, n.Registry.Tenants)
 		disk.meter = meter{n.MemoryPool("cluster_records", 2).Replicated(), n.MemoryPool("cluster_tombstones", 8).Replicated()}
 		for l := range disk.Logs() {
 			disk.chargeLog(l)
@@ -237,6 +238,7 @@ func (t *Table) commit() {
 	switch b := &t.disk.b; {
 	case t.disk.started && (t.disk.urgent || len(b.Ops)+len(t.waiting) > 0):
 		t.disk.completeBatch()
+		t.disk.unstored.charge(b)
 		for _, done := range t.waiting {
 			b.Then(done)
 		}

@@ -103,7 +103,8 @@ func (l *Link) End(err error) {
 	})
 }
 
-func (l *Link) over() bool {
+// Ended reports whether End was called.
+func (l *Link) Ended() bool {
 	select {
 	case <-l.ended:
 		return true
@@ -214,7 +215,7 @@ func (l *Link) write() error {
 			silent = true
 		case <-l.ended:
 		}
-		if l.over() {
+		if l.Ended() {
 			return l.sendBye(&b)
 		}
 		now := time.Now()
@@ -232,7 +233,7 @@ func (l *Link) write() error {
 // batches writes until the user has nothing left.
 func (l *Link) batches(b *Batch) error {
 	keeps := busy{time.Now()}
-	for !l.over() {
+	for !l.Ended() {
 		if wait := time.Until(l.paced.Add(-burst)); wait > 0 {
 			time.Sleep(wait)
 		}

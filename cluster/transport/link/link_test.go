@@ -187,7 +187,7 @@ func TestLink_Idle(t *testing.T) {
 		p := newPair(t, x, y, talkers())
 		pass(time.Hour)
 		for i := range p.links {
-			if p.links[i].over() {
+			if p.links[i].Ended() {
 				t.Fatalf("side %d has ended: %v", i, <-p.errs[i])
 			}
 			if n := p.count[i].FramesSent.Load(); n > 2*3600 {
