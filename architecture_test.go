@@ -651,6 +651,24 @@ func TestArchitecture(t *testing.T) {
 	}
 }
 
+// TestPlugins_CompileLittle: Go compiles the methods of a generic type again in each package that can reach it, even through unexported
+// fields and methods. With these types in the reach of Host, a plugin takes several times as long.
+func TestPlugins_CompileLittle(t *testing.T) {
+	object, err := exec.Command("go", "list", "-export", "-f", "{{.Export}}", "./broker/plugins/timestamp").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	code, err := os.ReadFile(strings.TrimSpace(string(object)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, receiver := range []string{"subtrie.(*Trie[", "subtrie.(*node[", "btree.(*BTreeG[", "pebble/v2/internal/manifest.(*node["} {
+		if strings.Contains(string(code), receiver) {
+			t.Errorf("each plugin compiles the methods of %s...]); hide the type as subtrie.Handle does", receiver)
+		}
+	}
+}
+
 // TestLinked: what keeps the program small is still there.
 func TestLinked(t *testing.T) {
 	const tag = "grpcnotrace"

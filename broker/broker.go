@@ -23,7 +23,6 @@ import (
 	"github.com/lunemq/lunemq/broker/internal/settings"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
-	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/broker/transport/listener"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/telemetry/alarm"
@@ -68,8 +67,8 @@ type Broker struct {
 	keys       *admin.Keys
 	admin      *adminserver.Server
 	registry   *admin.Registry
-	disk       *pebblestore.Store // nil = sessions are kept in memory only
-	crashedPID string             // process ID of the previous broker if it was killed or has crashed
+	disk       store.Store // a *pebblestore.Store (see TestPlugins_CompileLittle); nil = sessions are kept in memory only
+	crashedPID string      // process ID of the previous broker if it was killed or has crashed
 	addresses  []string
 	cleanups   []func() // called in reverse order after the stop
 }

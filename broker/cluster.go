@@ -27,9 +27,9 @@ type Cluster interface {
 
 	// Open opens the listeners for other nodes and the membership, if the configuration has a cluster.
 	Open(p *Parent) error
-	// OpenStore returns the replicated store of this node and its local replica. It returns nil if the broker is to
+	// OpenStore returns the replicated store of this node and its local replica, a *pebblestore.Store. It returns nil if the broker is to
 	// open a store of its own, and may wait for other nodes until ctx ends.
-	OpenStore(ctx context.Context, o pebblestore.Options) (store.Store, *pebblestore.Store, error)
+	OpenStore(ctx context.Context, o pebblestore.Options) (replicated, local store.Store, err error)
 	// Attach connects the cluster with the core before clients can connect. It returns the addresses for
 	// Broker.Addresses.
 	Attach(c *core.Broker) (addresses []string, err error)

@@ -249,7 +249,8 @@ func (b *Broker) openAdmin(cfg *core.Config) (addresses []string, err error) {
 	} else if err := cluster.ServeCommands(r); err != nil {
 		return nil, err
 	}
-	stored := &storage.Admin{Disk: b.disk, Shared: b.records.Replica, DataDir: cfg.DataDir, Node: b.core.NodeName(), Version: b.program.Version,
+	disk, _ := b.disk.(*pebblestore.Store)
+	stored := &storage.Admin{Disk: disk, Shared: b.records.Replica, DataDir: cfg.DataDir, Node: b.core.NodeName(), Version: b.program.Version,
 		FailedOver: b.core.Failovers.Stores}
 	commands := slices.Concat(b.settings.WithPersistFlag(b.core.Commands()), b.PluginCommands(), stored.Commands(), b.log.Commands(),
 		debug.Commands(b.program.FullVersion(), b.log.Recent), b.records.Commands(), b.settings.Commands(), r.HelpCommands())

@@ -70,7 +70,7 @@ func (e *encoder) snapshot(s *state) {
 	e.entry(tagSnapshot, fixed(s.version))
 	for collection, t := range s.trees {
 		e.entry(tagCollection, collection)
-		t.Ascend(func(r record) bool {
+		btreeOf(t).Ascend(func(r record) bool {
 			e.entry(tagPut, string(r))
 			return e.err == nil
 		})

@@ -48,14 +48,14 @@ func (c *Collection) Scan(prefix string) iter.Seq2[string, string] { return c.Vi
 func (c *Collection) Len() int { return c.View().Len() }
 
 // View is an immutable snapshot of a collection. The zero value is empty.
-type View struct{ tree *tree }
+type View struct{ tree tree }
 
 // Get returns the value of a key.
 func (v View) Get(key string) (value string, ok bool) {
 	if v.tree == nil || len(key) > maxKey {
 		return "", false
 	}
-	r, ok := v.tree.Get(probe(key))
+	r, ok := btreeOf(v.tree).Get(probe(key))
 	if !ok {
 		return "", false
 	}
@@ -66,7 +66,7 @@ func (v View) Get(key string) (value string, ok bool) {
 func (v View) From(key string) iter.Seq2[string, string] {
 	return func(yield func(key, value string) bool) {
 		if v.tree != nil {
-			v.tree.AscendGreaterOrEqual(probe(key[:min(len(key), maxKey)]), func(r record) bool {
+			btreeOf(v.tree).AscendGreaterOrEqual(probe(key[:min(len(key), maxKey)]), func(r record) bool {
 				return r.key() < key || yield(r.key(), r.value())
 			})
 		}
@@ -89,7 +89,7 @@ func (v View) Len() int {
 	if v.tree == nil {
 		return 0
 	}
-	return v.tree.Len()
+	return btreeOf(v.tree).Len()
 }
 
 // Receipt is the result of a change.

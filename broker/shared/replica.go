@@ -81,7 +81,7 @@ func (r *Replica) Collection(name string) *Collection {
 // Collections returns the sorted names of the collections that have records.
 func (r *Replica) Collections() []string {
 	trees := r.current.Load().trees
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(trees)), func(name string) bool { return trees[name].Len() == 0 })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(trees)), func(name string) bool { return btreeOf(trees[name]).Len() == 0 })
 }
 
 // Status describes the content of a replica.
@@ -96,7 +96,7 @@ func (r *Replica) Status() Status {
 	s := r.current.Load()
 	status := Status{Bytes: s.bytes, Checksum: s.sum}
 	for _, t := range s.trees {
-		status.Records += int64(t.Len())
+		status.Records += int64(btreeOf(t).Len())
 	}
 	return status
 }

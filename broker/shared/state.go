@@ -7,7 +7,10 @@ import (
 	"github.com/google/btree"
 )
 
-type tree = btree.BTreeG[record]
+// tree is a *btree.BTreeG, which importers would compile again if they could reach its type.
+type tree any
+
+func btreeOf(t tree) *btree.BTreeG[record] { return t.(*btree.BTreeG[record]) }
 
 const (
 	treeDegree = 32
@@ -18,7 +21,7 @@ const (
 
 // state is the content of a replica at one moment. It is immutable once readers can see it.
 type state struct {
-	trees   map[string]*tree // by collection
+	trees   map[string]tree // by collection
 	version version
 	sum     uint64 // of the checksums of all records
 	bytes   int64  // of all records
@@ -66,12 +69,12 @@ func (c *change) size() int {
 // edit is the effect of a write on this replica. "" is no record.
 type edit struct{ before, after record }
 
-func newState() *state { return &state{trees: map[string]*tree{}, successor: new(successor)} }
+func newState() *state { return &state{trees: map[string]tree{}, successor: new(successor)} }
 
 // get returns the record with the key of another one.
 func (s *state) get(collection string, other record) (r record) {
 	if t := s.trees[collection]; t != nil {
-		r, _ = t.Get(other)
+		r, _ = btreeOf(t).Get(other)
 	}
 	return r
 }
@@ -80,7 +83,7 @@ func (s *state) get(collection string, other record) (r record) {
 func (s *state) all(yield func(collection string, r record) bool) {
 	more := true
 	for collection, t := range s.trees {
-		t.Ascend(func(r record) bool {
+		btreeOf(t).Ascend(func(r record) bool {
 			more = more && yield(collection, r)
 			return more
 		})
@@ -121,12 +124,12 @@ func (s *state) draft() *draft {
 }
 
 // tree returns the tree of a collection for writing. It shares its nodes with that of the base until they change.
-func (d *draft) tree(collection string) *tree {
+func (d *draft) tree(collection string) tree {
 	switch t := d.trees[collection]; t {
 	case nil:
 		d.trees[collection] = btree.NewG(treeDegree, less)
 	case d.base.trees[collection]:
-		private := *t // Clone writes to its receiver, which other drafts read
+		private := *btreeOf(t) // Clone writes to its receiver, which other drafts read
 		d.trees[collection] = private.Clone()
 	}
 	return d.trees[collection]
@@ -135,9 +138,9 @@ func (d *draft) tree(collection string) *tree {
 // store puts or deletes a record, and returns the one that its key had.
 func (d *draft) store(collection string, w write) (before record) {
 	if w.deleted {
-		before, _ = d.tree(collection).Delete(w.record)
+		before, _ = btreeOf(d.tree(collection)).Delete(w.record)
 	} else {
-		before, _ = d.tree(collection).ReplaceOrInsert(w.record)
+		before, _ = btreeOf(d.tree(collection)).ReplaceOrInsert(w.record)
 		d.sum, d.bytes = d.sum+w.record.checksum(), d.bytes+int64(len(w.record))
 	}
 	if before != "" {

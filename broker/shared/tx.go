@@ -30,14 +30,14 @@ func (tx *Tx) Get(key string) (value string, ok bool) {
 // Scan is like Collection.Scan. It reads a snapshot, so the loop may call Put and Delete.
 func (tx *Tx) Scan(prefix string) iter.Seq2[string, string] {
 	tx.ranges = append(tx.ranges, func(key string) bool { return strings.HasPrefix(key, prefix) })
-	return View{tx.draft.tree(tx.collection).Clone()}.Scan(prefix)
+	return View{btreeOf(tx.draft.tree(tx.collection)).Clone()}.Scan(prefix)
 }
 
 // From is like View.From. It reads a snapshot, as Scan does. A concurrent change of any later key repeats the
 // transaction, so prefer Scan.
 func (tx *Tx) From(first string) iter.Seq2[string, string] {
 	tx.ranges = append(tx.ranges, func(key string) bool { return key >= first })
-	return View{tx.draft.tree(tx.collection).Clone()}.From(first)
+	return View{btreeOf(tx.draft.tree(tx.collection)).Clone()}.From(first)
 }
 
 // Put sets the value of a key. If either is too large, the transaction fails with ErrTooLarge.

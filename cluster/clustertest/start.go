@@ -129,7 +129,7 @@ func (c withStore) Open(p *broker.Parent) error {
 }
 
 // OpenStore implements broker.Cluster.
-func (c withStore) OpenStore(context.Context, pebblestore.Options) (store.Store, *pebblestore.Store, error) {
+func (c withStore) OpenStore(context.Context, pebblestore.Options) (store.Store, store.Store, error) {
 	return c.node.power, nil, nil
 }
 

@@ -134,7 +134,7 @@ func (n *node) hasStore() bool {
 }
 
 // OpenStore implements broker.Cluster.
-func (n *node) OpenStore(ctx context.Context, o pebblestore.Options) (store.Store, *pebblestore.Store, error) {
+func (n *node) OpenStore(ctx context.Context, o pebblestore.Options) (store.Store, store.Store, error) {
 	memory := conf.Section[pebblestore.Config](n.parent.Config).Engine == "memory"
 	switch {
 	case memory && n.wasReplicated():

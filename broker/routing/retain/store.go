@@ -49,8 +49,8 @@ type space struct {
 	writers    atomic.Int32 // that wait for mu; 0 in the default mountpoint
 
 	mu       sync.RWMutex
-	byTopic  map[string]*entry     // nil without messages, like the next two
-	sorted   *btree.BTreeG[*entry] // by compare
+	byTopic  map[string]*entry // nil without messages, like the next two
+	sorted   any               // by compare; see sortedOf
 	origins  *origins
 	peak     int // of byTopic, see shrink.Delete
 	expiring int // messages with an expiry time
@@ -128,7 +128,7 @@ func (s *Store) sweep(sp *space) {
 // ascend calls f for each entry from a position on until f returns false.
 func (sp *space) ascend(from string, f func(*entry) bool) {
 	if sp.sorted != nil {
-		sp.sorted.AscendGreaterOrEqual(&entry{name: unsafe.StringData(from), nameLen: uint32(len(from))}, f)
+		sortedOf(sp).AscendGreaterOrEqual(&entry{name: unsafe.StringData(from), nameLen: uint32(len(from))}, f)
 	}
 }
 
@@ -245,7 +245,7 @@ func (s *Store) putLocked(sp *space, m *mqtt.Message, before *origin) (old Snaps
 		e = new(entry)
 		*e = entryOf(m, before)
 		sp.byTopic[m.Topic] = e
-		sp.sorted.ReplaceOrInsert(e)
+		sortedOf(sp).ReplaceOrInsert(e)
 		s.count.Add(1)
 	} else {
 		old = Snapshot{*e, sp.mountpoint}
@@ -310,7 +310,7 @@ func (s *Store) deleteLocked(sp *space, topic string, only *mqtt.Message) (old S
 	s.changed(sp)
 	s.add(sp, e, -1)
 	shrink.Delete(&sp.byTopic, &sp.peak, topic)
-	sp.sorted.Delete(e)
+	sortedOf(sp).Delete(e)
 	s.count.Add(-1)
 	if len(sp.byTopic) == 0 {
 		sp.byTopic, sp.sorted, sp.origins = nil, nil, nil
@@ -435,3 +435,6 @@ func (s *Store) Len() int { return int(s.count.Load()) }
 
 // Bytes returns an estimate of the memory in use, in bytes.
 func (s *Store) Bytes() int64 { return s.pool.Used() }
+
+// sortedOf returns sp.sorted. If a field or method had this type, each importer would compile its methods again.
+func sortedOf(sp *space) *btree.BTreeG[*entry] { return sp.sorted.(*btree.BTreeG[*entry]) }

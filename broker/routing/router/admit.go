@@ -106,17 +106,17 @@ type fullNodes struct {
 }
 
 type fullNode struct {
-	subs  *subtrie.Trie[Subscriber] // without subscribers
+	subs  subtrie.Handle[Subscriber] // without subscribers
 	until time.Time
 }
 
 // SetFull replaces the subscriptions, by mountpoint, for which Admit refuses messages to another node until a time.
 // Their filters must be valid.
 func (r *Router) SetFull(node string, full map[string][]mqtt.Share, until time.Time) {
-	subs := subtrie.New[Subscriber]()
+	subs := subtrie.NewHandle[Subscriber]()
 	for mountpoint, list := range full {
 		for _, of := range list {
-			subs.Put(mountpoint, of, subtrie.Options{}, nil)
+			subtrie.Of(subs).Put(mountpoint, of, subtrie.Options{}, nil)
 		}
 	}
 	f, next := &r.fullNodes, map[string]fullNode{}
@@ -144,10 +144,10 @@ func (f *fullNodes) refuses(to Subscriber, m *mqtt.Message, share *mqtt.Share) e
 	case !full || time.Now().After(x.until):
 		return nil
 	case share != nil:
-		_, full = x.subs.Group(m.Mountpoint, *share)
+		_, full = subtrie.Of(x.subs).Group(m.Mountpoint, *share)
 	default:
 		var matches subtrie.Result[Subscriber]
-		x.subs.Match(m.Mountpoint, m.Topic, &matches)
+		subtrie.Of(x.subs).Match(m.Mountpoint, m.Topic, &matches)
 		full = len(matches.Plain) > 0
 	}
 	if !full {

@@ -19,7 +19,7 @@ type ahead struct {
 // one. PublishBurst uses them in this order, as long as the routing table does not change. If the unused
 // results of the previous call begin with the same topic name, they are kept.
 func (r *Router) MatchAhead(mountpoint string, topics []string, b *Batch) {
-	key := matched{r, mountpoint, r.subs.Changes(), false}
+	key := matched{r, mountpoint, subtrie.Of(r.subs).Changes(), false}
 	if b.ahead == nil {
 		b.ahead = new(ahead)
 	}
@@ -35,7 +35,7 @@ func (r *Router) MatchAhead(mountpoint string, topics []string, b *Batch) {
 		results[i] = &a.results[i]
 	}
 	a.next, a.n = 0, len(topics)
-	r.subs.MatchAll(mountpoint, topics, results[:len(topics)])
+	subtrie.Of(r.subs).MatchAll(mountpoint, topics, results[:len(topics)])
 }
 
 // takeAhead moves the next result of MatchAhead for that key and topic name into the batch. It drops

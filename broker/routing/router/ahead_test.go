@@ -52,9 +52,9 @@ func TestMatchAhead_Changes(t *testing.T) {
 				i := rnd.IntN(len(subscribed))
 				sub := mqtt.Subscription{Filter: fmt.Sprint("t/", i)}
 				if subscribed[i] = !subscribed[i]; subscribed[i] {
-					r.subs.Insert("", sub, &subscribers[i])
+					subtrie.Of(r.subs).Insert("", sub, &subscribers[i])
 				} else {
-					r.subs.Remove("", "", sub.Filter, &subscribers[i])
+					subtrie.Of(r.subs).Remove("", "", sub.Filter, &subscribers[i])
 				}
 			}
 			next := b.ahead.next

@@ -41,7 +41,7 @@ type cluster struct {
 func (r *Router) Join(a Announcer, retained Replicator, lastID uint64) {
 	r.cluster = &cluster{announcer: a, retained: retained, sections: sections{waits: make(chan struct{}, 1)}}
 	r.cluster.ids.Store(lastID)
-	r.cluster.removals.filters, r.cluster.removals.pending = subtrie.New[*removal](), map[*mqtt.Ticket]*removal{}
+	r.cluster.removals.filters, r.cluster.removals.pending = subtrie.NewHandle[*removal](), map[*mqtt.Ticket]*removal{}
 }
 
 // setID assigns consecutive identifiers to the messages of a burst of this node.
@@ -63,15 +63,15 @@ func (n *cluster) subscribe(r *Router, mountpoint string, sub mqtt.Subscription,
 		o.Flags |= subtrie.Persistent
 	}
 	var before *Interest
-	if old, had := r.subs.Get(mountpoint, of, s); had {
+	if old, had := subtrie.Of(r.subs).Get(mountpoint, of, s); had {
 		before = interest(old)
 	}
-	r.subs.Put(mountpoint, of, o, s)
+	subtrie.Of(r.subs).Put(mountpoint, of, o, s)
 	n.announcer.Subscribed(s.Key(), sub, before, interest(o))
 }
 
 func (n *cluster) unsubscribe(r *Router, mountpoint string, of mqtt.Share, s Subscriber) {
-	if old, had := r.subs.Get(mountpoint, of, s); had && r.subs.Remove(mountpoint, of.Name, of.Filter, s) {
+	if old, had := subtrie.Of(r.subs).Get(mountpoint, of, s); had && subtrie.Of(r.subs).Remove(mountpoint, of.Name, of.Filter, s) {
 		n.announcer.Subscribed(s.Key(), mqtt.Subscription{ShareName: of.Name, Filter: of.Filter}, interest(old), nil)
 	}
 }
@@ -124,17 +124,17 @@ func (r *Router) AddRoute(peer Subscriber, x Route) (began bool) {
 		o.Flags |= subtrie.Persistent
 	}
 	if x.Online != 0 && x.Online != onlyStalled {
-		old, _ := r.subs.Get(x.Mountpoint, x.Of, peer)
+		old, _ := subtrie.Of(r.subs).Get(x.Mountpoint, x.Of, peer)
 		began = old.ID == 0 || old.ID == onlyStalled
 	}
-	r.subs.Put(x.Mountpoint, x.Of, o, peer)
+	subtrie.Of(r.subs).Put(x.Mountpoint, x.Of, o, peer)
 	r.setRoster(peer, x.Mountpoint, x.Of, x.Roster)
 	return began
 }
 
 // RemoveRoute removes a route to another node.
 func (r *Router) RemoveRoute(peer Subscriber, mountpoint string, of mqtt.Share) {
-	r.subs.Remove(mountpoint, of.Name, of.Filter, peer)
+	subtrie.Of(r.subs).Remove(mountpoint, of.Name, of.Filter, peer)
 	r.setRoster(peer, mountpoint, of, "")
 }
 
@@ -164,7 +164,7 @@ func estimateReadiness(s Subscriber) mqtt.Readiness {
 }
 
 func (r *Router) online(mountpoint string, of mqtt.Share, readiness func(Subscriber) mqtt.Readiness) (n uint32) {
-	g, ok := r.subs.Group(mountpoint, of)
+	g, ok := subtrie.Of(r.subs).Group(mountpoint, of)
 	if !ok {
 		return 0
 	}
@@ -218,13 +218,13 @@ func (r *Router) ReceiveBurst(now time.Time, burst *packet.Burst, b *Batch) (del
 
 // matchLocal finds the clients of this node that match m.
 func (r *Router) matchLocal(m *mqtt.Message, b *Batch) {
-	now := matched{r, m.Mountpoint, r.subs.Changes(), true}
+	now := matched{r, m.Mountpoint, subtrie.Of(r.subs).Changes(), true}
 	if b.matched == now && string(b.topic) == m.Topic {
 		return
 	}
 	b.result.Reset()
 	b.topic = append(b.topic[:0], m.Topic...)
-	r.subs.Match(m.Mountpoint, m.Topic, &b.result)
+	subtrie.Of(r.subs).Match(m.Mountpoint, m.Topic, &b.result)
 	b.keepLocal()
 	b.matched = now
 }
@@ -243,7 +243,7 @@ func (b *Batch) keepLocal() {
 
 func (r *Router) receiveShared(now time.Time, m *mqtt.Message, share *mqtt.Share, from Subscriber, hops uint32,
 	b *Batch) int {
-	g, ok := r.subs.Group(m.Mountpoint, *share)
+	g, ok := subtrie.Of(r.subs).Group(m.Mountpoint, *share)
 	if !ok {
 		return 0
 	}

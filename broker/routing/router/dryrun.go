@@ -21,7 +21,7 @@ type Candidate struct {
 func (r *Router) DryRun(now time.Time, m *mqtt.Message, p *Policy) (list []Candidate) {
 	b := Batch{policy: p}
 	gets := b.startDryRun(&list)
-	r.subs.Match(m.Mountpoint, m.Topic, &b.result)
+	subtrie.Of(r.subs).Match(m.Mountpoint, m.Topic, &b.result)
 	r.dryRunPlain(now, m, &b, gets, &list)
 	for i := range b.result.Groups {
 		g := withOwnCursor(b.result.Groups[i])
@@ -39,12 +39,12 @@ func (r *Router) DryRunReceived(now time.Time, m *mqtt.Message, share *mqtt.Shar
 	var b Batch
 	gets := b.startDryRun(&list)
 	if share == nil {
-		r.subs.Match(m.Mountpoint, m.Topic, &b.result)
+		subtrie.Of(r.subs).Match(m.Mountpoint, m.Topic, &b.result)
 		b.keepLocal()
 		r.dryRunPlain(now, m, &b, gets, &list)
 		return list
 	}
-	g, ok := r.subs.Group(m.Mountpoint, *share)
+	g, ok := subtrie.Of(r.subs).Group(m.Mountpoint, *share)
 	if !ok {
 		return nil
 	}

@@ -137,13 +137,13 @@ type matched struct {
 
 // match finds the subscriptions for m, unless the batch has them from the previous message.
 func (r *Router) match(m *mqtt.Message, b *Batch) {
-	now := matched{r, m.Mountpoint, r.subs.Changes(), false}
+	now := matched{r, m.Mountpoint, subtrie.Of(r.subs).Changes(), false}
 	if b.matched == now && string(b.topic) == m.Topic {
 		return
 	}
 	if !b.takeAhead(now, m.Topic) {
 		b.result.Reset()
-		r.subs.Match(m.Mountpoint, m.Topic, &b.result)
+		subtrie.Of(r.subs).Match(m.Mountpoint, m.Topic, &b.result)
 		b.topic = append(b.topic[:0], m.Topic...)
 	}
 	b.matched = now

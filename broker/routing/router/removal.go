@@ -13,7 +13,7 @@ import (
 // removals are the persistent subscriptions whose removal is not committed. Safe for concurrent use.
 type removals struct {
 	count   atomic.Int64 // of the removals in filters
-	filters *subtrie.Trie[*removal]
+	filters subtrie.Handle[*removal]
 
 	mu      sync.Mutex // a leaf
 	pending map[*mqtt.Ticket]*removal
@@ -38,14 +38,14 @@ func (r *Router) HoldRoute(s Subscriber, sub mqtt.Subscription, b *store.Batch) 
 		return
 	}
 	route := Route{Mountpoint: s.Key().Mountpoint, Of: mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}, Persistent: true}
-	o, had := r.subs.Get(route.Mountpoint, route.Of, s)
+	o, had := subtrie.Of(r.subs).Get(route.Mountpoint, route.Of, s)
 	if !had || o.Flags&subtrie.Persistent == 0 {
 		return
 	}
 	route.QoS = o.QoS
 	x := n.removalOf(b)
 	x.routes = append(x.routes, route)
-	n.removals.filters.Put(route.Mountpoint, mqtt.Share{Filter: sub.Filter}, subtrie.Options{}, x)
+	subtrie.Of(n.removals.filters).Put(route.Mountpoint, mqtt.Share{Filter: sub.Filter}, subtrie.Options{}, x)
 	n.announcer.Hold(route, true)
 }
 
@@ -80,7 +80,7 @@ func (n *cluster) finishRemoval(ticket *mqtt.Ticket, err error) {
 	}
 	go func() { // they may be too many for the store's goroutine
 		for _, route := range x.routes {
-			all.filters.Remove(route.Mountpoint, "", route.Of.Filter, x)
+			subtrie.Of(all.filters).Remove(route.Mountpoint, "", route.Of.Filter, x)
 			n.announcer.Hold(route, false)
 		}
 		all.count.Add(-1)
@@ -96,7 +96,7 @@ func (r *Router) awaitRemovals(m *mqtt.Message, b *Batch) {
 
 func (all *removals) await(m *mqtt.Message, b *store.Batch) {
 	var found subtrie.Result[*removal]
-	all.filters.Match(m.Mountpoint, m.Topic, &found)
+	subtrie.Of(all.filters).Match(m.Mountpoint, m.Topic, &found)
 	for _, match := range found.Plain {
 		all.mu.Lock()
 		if x := match.Subscriber; !x.done {

@@ -106,7 +106,7 @@ func (r *Router) needsStore(m *mqtt.Message, b *Batch) bool {
 // ReceiveNeedsStore reports whether Receive may have to store a message from another node. It changes nothing.
 func (r *Router) ReceiveNeedsStore(m *mqtt.Message, share *mqtt.Share, b *Batch) bool {
 	if share != nil {
-		g, ok := r.subs.Group(m.Mountpoint, *share)
+		g, ok := subtrie.Of(r.subs).Group(m.Mountpoint, *share)
 		for k := 0; ok && k < g.Members.Len(); k++ { // also for another node: it may have to wait in the handoff queue
 			if r.shared(m, &g, g.Members.At(k)).QoS > mqtt.AtMostOnce {
 				return true

@@ -40,7 +40,7 @@ type Router struct {
 	// Subscriptions do not upgrade such a message from QoS 0.
 	TooWide func(mountpoint string, deliveries int) bool
 
-	subs       *subtrie.Trie[Subscriber]
+	subs       subtrie.Handle[Subscriber]
 	retained   *retain.Store
 	metrics    *metric.Broker
 	each       bool // overlapping_subscriptions = each
@@ -56,7 +56,7 @@ type Router struct {
 // is delivered once for each of them, otherwise once per subscription identifier. room limits retained
 // messages, see retain.Store.Limit; nil is unlimited.
 func New(m *metric.Broker, each bool, room func() int64) *Router {
-	r := &Router{subs: subtrie.New[Subscriber](), retained: retain.New(), metrics: m, each: each}
+	r := &Router{subs: subtrie.NewHandle[Subscriber](), retained: retain.New(), metrics: m, each: each}
 	r.retained.Limit(room)
 	return r
 }
@@ -68,9 +68,9 @@ func (r *Router) Subscribe(mountpoint string, sub mqtt.Subscription, s Subscribe
 		r.cluster.subscribe(r, mountpoint, sub, s, persistent)
 		return
 	}
-	r.subs.Insert(mountpoint, sub, s)
+	subtrie.Of(r.subs).Insert(mountpoint, sub, s)
 	if persistent && sub.ShareName != "" {
-		if g, ok := r.subs.Group(mountpoint, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}); ok {
+		if g, ok := subtrie.Of(r.subs).Group(mountpoint, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}); ok {
 			g.Durable.Store(true)
 		}
 	}
@@ -86,11 +86,13 @@ func (r *Router) SubscribeRetained(mountpoint string, sub mqtt.Subscription, s S
 
 // HasPatternRoom is subtrie.Trie.HasPatternRoom for the subscriptions of this node and the routes to others.
 func (r *Router) HasPatternRoom(mountpoint, filter string, limit int) bool {
-	return r.subs.HasPatternRoom(mountpoint, filter, limit)
+	return subtrie.Of(r.subs).HasPatternRoom(mountpoint, filter, limit)
 }
 
 // Prefetch makes the following calls of Subscribe for these filters faster, see subtrie.Trie.
-func (r *Router) Prefetch(mountpoint string, filters []string) { r.subs.Prefetch(mountpoint, filters) }
+func (r *Router) Prefetch(mountpoint string, filters []string) {
+	subtrie.Of(r.subs).Prefetch(mountpoint, filters)
+}
 
 // Unsubscribe removes a subscription.
 func (r *Router) Unsubscribe(mountpoint string, sub mqtt.Subscription, s Subscriber) {
@@ -98,14 +100,14 @@ func (r *Router) Unsubscribe(mountpoint string, sub mqtt.Subscription, s Subscri
 		r.cluster.unsubscribe(r, mountpoint, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}, s)
 		return
 	}
-	r.subs.Remove(mountpoint, sub.ShareName, sub.Filter, s)
+	subtrie.Of(r.subs).Remove(mountpoint, sub.ShareName, sub.Filter, s)
 }
 
 // Retained returns the retained messages.
 func (r *Router) Retained() *retain.Store { return r.retained }
 
 // Subscriptions returns the number of subscriptions.
-func (r *Router) Subscriptions() int { return r.subs.Len() }
+func (r *Router) Subscriptions() int { return subtrie.Of(r.subs).Len() }
 
 // Memory returns the approximate size of the routing table in bytes.
-func (r *Router) Memory() int64 { return r.subs.Bytes() }
+func (r *Router) Memory() int64 { return subtrie.Of(r.subs).Bytes() }

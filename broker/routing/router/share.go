@@ -255,7 +255,7 @@ func (r *Router) durable(g *subtrie.Group[Subscriber]) bool {
 // StoreHeld is called after a member has joined a group. If that has made the group durable, it calls f for each member, whose
 // earlier messages may not be stored.
 func (r *Router) StoreHeld(mountpoint string, share mqtt.Share, f func(Subscriber)) {
-	if g, ok := r.subs.Group(mountpoint, share); ok && g.Durable.Load() && !g.Stored.Swap(true) {
+	if g, ok := subtrie.Of(r.subs).Group(mountpoint, share); ok && g.Durable.Load() && !g.Stored.Swap(true) {
 		r.Members(mountpoint, share, f)
 	}
 }
@@ -293,7 +293,7 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 	}
 	choices := map[mqtt.Share]*choice{}
 	for _, it := range items {
-		g, found := r.subs.Group(mountpoint, *it.Delivery.Share)
+		g, found := subtrie.Of(r.subs).Group(mountpoint, *it.Delivery.Share)
 		q := search{policy: r.Policy(), m: it.Message, not: from, passedOn: true}
 		var to subtrie.Match[Subscriber]
 		var owner keyOwner
@@ -353,7 +353,7 @@ func (r *Router) Waiting(mountpoint string, share mqtt.Share, f func(Subscriber)
 
 // Members calls f for the members of a group.
 func (r *Router) Members(mountpoint string, share mqtt.Share, f func(Subscriber)) {
-	if g, ok := r.subs.Group(mountpoint, share); ok {
+	if g, ok := subtrie.Of(r.subs).Group(mountpoint, share); ok {
 		for i := range g.Members.Len() {
 			f(g.Members.At(i).Subscriber)
 		}

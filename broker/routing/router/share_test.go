@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/routing/subtrie"
 )
 
 // polled is an idle subscriber that counts the calls of Readiness.
@@ -23,7 +24,7 @@ func TestChoose_LargeGroup(t *testing.T) {
 	for range 1000 {
 		r.Subscribe("", mqtt.Subscription{ShareName: "g", Filter: "t"}, &polled{calls: &calls}, false)
 	}
-	g, _ := r.subs.Group("", mqtt.Share{Name: "g", Filter: "t"})
+	g, _ := subtrie.Of(r.subs).Group("", mqtt.Share{Name: "g", Filter: "t"})
 	for p, name := range policyNames {
 		calls = 0
 		if _, top := r.choose(search{policy: Policy(p), m: &mqtt.Message{}}, &g); top == noMember || calls != 1 {

@@ -115,7 +115,7 @@ func (r *Router) setRoster(peer Subscriber, mountpoint string, of mqtt.Share, li
 	if of.Name == "" {
 		return
 	}
-	g, ok := r.subs.Group(mountpoint, of)
+	g, ok := subtrie.Of(r.subs).Group(mountpoint, of)
 	if !ok || rostersOf(&g)[peer] == list {
 		return
 	}

@@ -58,7 +58,7 @@ func (r *Router) subscribers(node, of string) query.Source {
 	s.Scan = func(ctx context.Context, p *query.Plan, f func(query.Row) bool) error {
 		n := 0
 		only, confined := p.Exactly(slices.IndexFunc(s.Fields, func(f query.Field) bool { return f.Name == "mountpoint" }))
-		r.subs.EachIn(func(mountpoint string) bool { return !confined || mountpoint == only }, of, func(_, share, filter string, x Subscriber, o subtrie.Options) bool {
+		subtrie.Of(r.subs).EachIn(func(mountpoint string) bool { return !confined || mountpoint == only }, of, func(_, share, filter string, x Subscriber, o subtrie.Options) bool {
 			n++
 			return (n%1024 != 0 || ctx.Err() == nil) && (o.Flags&subtrie.Remote != 0 ||
 				f(&subscriberRow{node, x.Key(), mqtt.Share{Name: share, Filter: filter}, o, x}))

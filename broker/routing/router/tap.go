@@ -40,7 +40,7 @@ type Recorder interface {
 
 // tapTable has all taps. Immutable; nil has none.
 type tapTable struct {
-	filters      *subtrie.Trie[*Tap] // nil = none
+	filters      subtrie.Handle[*Tap] // zero = none
 	prefixed     []*Tap
 	interceptors []Interceptor
 }
@@ -57,10 +57,10 @@ func (r *Router) SetTaps(taps []Tap, interceptors ...Interceptor) {
 			t.prefixed = append(t.prefixed, &x)
 		}
 		for _, f := range x.Filters {
-			if t.filters == nil {
-				t.filters = subtrie.New[*Tap]()
+			if subtrie.Of(t.filters) == nil {
+				t.filters = subtrie.NewHandle[*Tap]()
 			}
-			t.filters.Put(x.Mountpoint, mqtt.Share{Filter: f}, subtrie.Options{}, &x)
+			subtrie.Of(t.filters).Put(x.Mountpoint, mqtt.Share{Filter: f}, subtrie.Options{}, &x)
 		}
 	}
 	r.taps.Store(t)
@@ -68,7 +68,7 @@ func (r *Router) SetTaps(taps []Tap, interceptors ...Interceptor) {
 
 // mayMatch is a quick test that is true for each topic name that has a tap or an interceptor.
 func (t *tapTable) mayMatch(name string) bool {
-	return t != nil && (t.filters != nil || t.interceptors != nil || strings.HasPrefix(name, "$"))
+	return t != nil && (subtrie.Of(t.filters) != nil || t.interceptors != nil || strings.HasPrefix(name, "$"))
 }
 
 // diverter returns the tap whose prefix a topic name has, or nil.
@@ -91,8 +91,8 @@ func (t *tapTable) match(m *mqtt.Message, b *Batch) (list []subtrie.Match[*Tap],
 		b.tapped.Plain = append(b.tapped.Plain, subtrie.Match[*Tap]{Subscriber: x})
 		return b.tapped.Plain, true
 	}
-	if t.filters != nil {
-		t.filters.Match(m.Mountpoint, m.Topic, &b.tapped)
+	if subtrie.Of(t.filters) != nil {
+		subtrie.Of(t.filters).Match(m.Mountpoint, m.Topic, &b.tapped)
 	}
 	list = b.tapped.Plain[:0]
 	for _, x := range b.tapped.Plain {

@@ -9,15 +9,15 @@ const (
 )
 
 // chunks is a set of entries, as a tree that is indexed by hash and whose leaves are short arrays.
-// Immutable: put and remove return a new root, which shares the unchanged parts. nil is the empty
-// set.
+// Immutable: putEntry and removeEntry return a new root, which shares the unchanged parts. nil is the empty
+// set. They are no methods, because Members exposes this type (see Handle).
 type chunks[E any] struct {
 	n    int                   // entries in this subtree
 	leaf []E                   // entries of a leaf, 1 to chunkLen; more if all hash bits are equal
 	kids *[chunkFan]*chunks[E] // children of a branch
 }
 
-// change describes an entry for put and remove.
+// change describes an entry for putEntry and removeEntry.
 type change[E any] struct {
 	hash uint64
 	same func(*E) bool   // reports whether an entry has the same key
@@ -93,16 +93,16 @@ func (c *chunks[E]) appendTo(dst []E) []E {
 	return dst
 }
 
-// put adds e or replaces the entry that x.same accepts.
-func (c *chunks[E]) put(e E, x change[E]) *chunks[E] { return c.putAt(e, x, 0) }
+// putEntry adds e or replaces the entry that x.same accepts.
+func putEntry[E any](c *chunks[E], e E, x change[E]) *chunks[E] { return putAt(c, e, x, 0) }
 
-func (c *chunks[E]) putAt(e E, x change[E], shift uint) *chunks[E] {
+func putAt[E any](c *chunks[E], e E, x change[E], shift uint) *chunks[E] {
 	if c == nil {
 		return newLeaf([]E{e}, x.mem)
 	}
 	if c.kids != nil {
 		i := x.hash >> shift % chunkFan
-		return c.with(i, c.kids[i].putAt(e, x, shift+chunkBits), x.mem)
+		return withKid(c, i, putAt(c.kids[i], e, x, shift+chunkBits), x.mem)
 	}
 	for i := range c.leaf {
 		if x.same(&c.leaf[i]) {
@@ -117,15 +117,15 @@ func (c *chunks[E]) putAt(e E, x change[E], shift uint) *chunks[E] {
 		c.drop(x.mem)
 		return newLeaf(append(leaf, e), x.mem)
 	}
-	b := c.split(x, shift)
+	b := splitLeaf(c, x, shift)
 	i := x.hash >> shift % chunkFan
-	b.kids[i] = b.kids[i].putAt(e, x, shift+chunkBits)
+	b.kids[i] = putAt(b.kids[i], e, x, shift+chunkBits)
 	b.n++
 	return b
 }
 
-// split splits a leaf into a branch, which is not visible to readers yet.
-func (c *chunks[E]) split(x change[E], shift uint) *chunks[E] {
+// splitLeaf splits a leaf into a branch, which is not visible to readers yet.
+func splitLeaf[E any](c *chunks[E], x change[E], shift uint) *chunks[E] {
 	var parts [chunkFan][]E
 	for i := range c.leaf {
 		p := &parts[x.of(&c.leaf[i])>>shift%chunkFan]
@@ -142,21 +142,21 @@ func (c *chunks[E]) split(x change[E], shift uint) *chunks[E] {
 	return b
 }
 
-// remove removes the entry that x.same accepts.
-func (c *chunks[E]) remove(x change[E]) *chunks[E] { return c.removeAt(x, 0) }
+// removeEntry removes the entry that x.same accepts.
+func removeEntry[E any](c *chunks[E], x change[E]) *chunks[E] { return removeAt(c, x, 0) }
 
-func (c *chunks[E]) removeAt(x change[E], shift uint) *chunks[E] {
+func removeAt[E any](c *chunks[E], x change[E], shift uint) *chunks[E] {
 	if c == nil {
 		return nil
 	}
 	if c.kids != nil {
 		i := x.hash >> shift % chunkFan
 		old := c.kids[i]
-		kid := old.removeAt(x, shift+chunkBits)
+		kid := removeAt(old, x, shift+chunkBits)
 		if kid == old {
 			return c
 		}
-		return c.with(i, kid, x.mem).gather(x.mem)
+		return gather(withKid(c, i, kid, x.mem), x.mem)
 	}
 	for i := range c.leaf {
 		if !x.same(&c.leaf[i]) {
@@ -172,8 +172,8 @@ func (c *chunks[E]) removeAt(x change[E], shift uint) *chunks[E] {
 	return c
 }
 
-// with returns the branch with another child i.
-func (c *chunks[E]) with(i uint64, kid *chunks[E], mem *int64) *chunks[E] {
+// withKid returns the branch with another child i.
+func withKid[E any](c *chunks[E], i uint64, kid *chunks[E], mem *int64) *chunks[E] {
 	b := newBranch[E](c.n - c.kids[i].len() + kid.len())
 	*b.kids = *c.kids
 	b.kids[i] = kid
@@ -184,7 +184,7 @@ func (c *chunks[E]) with(i uint64, kid *chunks[E], mem *int64) *chunks[E] {
 
 // gather turns a small branch into a leaf. The limit is half of chunkLen, so that a single
 // subscriber does not cause a split and a gather each time.
-func (c *chunks[E]) gather(mem *int64) *chunks[E] {
+func gather[E any](c *chunks[E], mem *int64) *chunks[E] {
 	if c.n > chunkLen/2 {
 		return c
 	}

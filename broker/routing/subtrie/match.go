@@ -3,14 +3,17 @@ package subtrie
 import (
 	"slices"
 	"strings"
+	"unsafe"
 )
 
 // visit is a node to be visited for topic name i. The rest of that name begins at pos; its length plus 1
 // means that no level is left.
-type visit[S comparable] struct {
-	node   *node[S]
+type visit struct {
+	node   unsafe.Pointer // see nodeOf; untyped for the reason of Handle
 	i, pos int32
 }
+
+func nodeOf[S comparable](v visit) *node[S] { return (*node[S])(v.node) }
 
 // search is a search for the child of a node that begins with a level of topic name i.
 type search[S comparable] struct {
@@ -36,7 +39,7 @@ func (t *Trie[S]) Match(mountpoint, topic string, r *Result[S]) {
 		return
 	}
 	root := at.node()
-	r.todo = append(r.todo, visit[S]{node: root})
+	r.todo = append(r.todo, visit{node: unsafe.Pointer(root)})
 	for len(r.todo) > 0 {
 		last := len(r.todo) - 1
 		v := r.todo[last]
@@ -44,34 +47,34 @@ func (t *Trie[S]) Match(mountpoint, topic string, r *Result[S]) {
 		r.todo = r.todo[:last]
 		ends := int(v.pos) > len(topic)
 		if ends {
-			r.take(v.node.subs.Load())
+			take(r, nodeOf[S](v).subs.Load())
 		}
-		b := v.node.branch.Load()
+		b := nodeOf[S](v).branch.Load()
 		if b == nil {
 			continue
 		}
-		if v.node != root || topic == "" || topic[0] != '$' {
-			r.take(b.hash.Load())
+		if nodeOf[S](v) != root || topic == "" || topic[0] != '$' {
+			take(r, b.hash.Load())
 			if !ends {
-				r.push(b.plus.node(), topic, v.pos)
+				push(r, b.plus.node(), topic, v.pos)
 			}
 		}
 		if kids := b.kids.Load(); kids != nil && !ends {
 			level := firstLevel(topic[v.pos:])
 			if s := kids.find(t.hash(level), level, false); s != nil {
-				r.push(s.node(), topic, v.pos)
+				push(r, s.node(), topic, v.pos)
 			}
 		}
 	}
 }
 
 // push adds a child that may be nil to the nodes that Match visits, if its label matches.
-func (r *Result[S]) push(n *node[S], topic string, pos int32) {
+func push[S comparable](r *Result[S], n *node[S], topic string, pos int32) {
 	if n == nil {
 		return
 	}
-	if next, ok := r.enter(n, topic, int(pos)); ok {
-		r.todo = append(r.todo, visit[S]{node: n, pos: int32(next)})
+	if next, ok := enter(r, n, topic, int(pos)); ok {
+		r.todo = append(r.todo, visit{node: unsafe.Pointer(n), pos: int32(next)})
 	}
 }
 
@@ -83,10 +86,10 @@ func (t *Trie[S]) MatchAll(mountpoint string, topics []string, results []*Result
 	}
 	root, todo := at.node(), results[0].todo
 	for i := range topics {
-		todo = append(todo, visit[S]{root, int32(i), 0})
+		todo = append(todo, visit{unsafe.Pointer(root), int32(i), 0})
 	}
 	var row [MatchWidth]search[S]
-	var next [2 * MatchWidth]visit[S] // children with labels that may match
+	var next [2 * MatchWidth]visit // children with labels that may match
 	for len(todo) > 0 {
 		searches, children := 0, 0
 		rest := max(0, len(todo)-MatchWidth)
@@ -94,16 +97,16 @@ func (t *Trie[S]) MatchAll(mountpoint string, topics []string, results []*Result
 			r, topic := results[v.i], topics[v.i]
 			ends := int(v.pos) > len(topic)
 			if ends {
-				r.take(v.node.subs.Load())
+				take(r, nodeOf[S](v).subs.Load())
 			}
-			b := v.node.branch.Load()
+			b := nodeOf[S](v).branch.Load()
 			if b == nil {
 				continue
 			}
-			if v.node != root || topic == "" || topic[0] != '$' {
-				r.take(b.hash.Load())
+			if nodeOf[S](v) != root || topic == "" || topic[0] != '$' {
+				take(r, b.hash.Load())
 				if plus := b.plus.node(); plus != nil && !ends {
-					next[children] = visit[S]{plus, v.i, v.pos}
+					next[children] = visit{unsafe.Pointer(plus), v.i, v.pos}
 					children++
 				}
 			}
@@ -124,14 +127,14 @@ func (t *Trie[S]) MatchAll(mountpoint string, topics []string, results []*Result
 		findAll(row[:searches])
 		for _, s := range row[:searches] {
 			if s.found != nil {
-				next[children] = visit[S]{s.found, s.i, s.pos}
+				next[children] = visit{unsafe.Pointer(s.found), s.i, s.pos}
 				children++
 			}
 		}
-		preload(next[:children])
+		preload[S](next[:children])
 		for _, v := range next[:children] {
-			if pos, ok := results[v.i].enter(v.node, topics[v.i], int(v.pos)); ok {
-				todo = append(todo, visit[S]{v.node, v.i, int32(pos)})
+			if pos, ok := enter(results[v.i], nodeOf[S](v), topics[v.i], int(v.pos)); ok {
+				todo = append(todo, visit{v.node, v.i, int32(pos)})
 			}
 		}
 	}
@@ -142,15 +145,15 @@ func (t *Trie[S]) MatchAll(mountpoint string, topics []string, results []*Result
 // branch on what they read, so that the processor waits for many accesses at once. The result has no meaning.
 //
 //go:noinline
-func preload[S comparable](list []visit[S]) (sum int) {
+func preload[S comparable](list []visit) (sum int) {
 	for _, v := range list {
-		sum += int(v.node.text.len)
+		sum += int(nodeOf[S](v).text.len)
 	}
 	for _, v := range list {
-		if label := v.node.label(); label != "" {
+		if label := nodeOf[S](v).label(); label != "" {
 			sum += int(label[0]) + int(label[len(label)-1])
 		}
-		if s := v.node.subs.Load(); s != nil {
+		if s := nodeOf[S](v).subs.Load(); s != nil {
 			sum += int(s.one.Options.QoS)
 		}
 	}
@@ -159,7 +162,7 @@ func preload[S comparable](list []visit[S]) (sum int) {
 
 // enter compares the label of n with the topic from pos on. If it matches, ok is true and n is to be
 // visited with the position next. If the label ends in "#", its subscriptions are added at once.
-func (r *Result[S]) enter(n *node[S], topic string, pos int) (next int, ok bool) {
+func enter[S comparable](r *Result[S], n *node[S], topic string, pos int) (next int, ok bool) {
 	label := n.label()
 	if end := pos + len(label); strings.HasPrefix(topic[pos:], label) && (end == len(topic) || topic[end] == '/') {
 		return end + 1, true
@@ -169,7 +172,7 @@ func (r *Result[S]) enter(n *node[S], topic string, pos int) (next int, ok bool)
 		i += len(level) + 1
 		switch {
 		case level == "#":
-			r.take(n.subs.Load())
+			take(r, n.subs.Load())
 			return 0, false
 		case pos > len(topic):
 			return 0, false
@@ -187,7 +190,7 @@ func (r *Result[S]) enter(n *node[S], topic string, pos int) (next int, ok bool)
 }
 
 // take appends the subscriptions of one filter.
-func (r *Result[S]) take(s *subs[S]) {
+func take[S comparable](r *Result[S], s *subs[S]) {
 	if s == nil {
 		return
 	}

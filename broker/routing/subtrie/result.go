@@ -42,7 +42,7 @@ type GroupState struct {
 }
 
 // Result collects the matches of a topic name. Owned by one goroutine. Its slices are reused after
-// Reset.
+// Reset. Its methods must not mention nodes, see Handle.
 type Result[S comparable] struct {
 	Plain  []Match[S]
 	Groups []Group[S]
@@ -50,7 +50,7 @@ type Result[S comparable] struct {
 	// subscriber occurs twice.
 	Filters int
 
-	todo []visit[S] // scratch memory of MatchAll; empty between calls
+	todo []visit // scratch memory of MatchAll; empty between calls
 }
 
 // keepMatches is the capacity up to which slices are reused.

@@ -73,7 +73,7 @@ func TestChunks_Collisions(t *testing.T) {
 		}
 		var c *chunks[int]
 		for i := range 200 {
-			c = c.put(i, of(i)).put(i, of(i))
+			c = putEntry(putEntry(c, i, of(i)), i, of(i))
 			if c.len() != i+1 || c.find(hash(&i), of(i).same) == nil {
 				t.Fatalf("%s: %d entries after %d", name, c.len(), i+1)
 			}
@@ -82,8 +82,8 @@ func TestChunks_Collisions(t *testing.T) {
 			if c.len() != 200-n || mem != countChunks(c) || len(c.appendTo(nil)) != c.len() {
 				t.Fatalf("%s: %d entries, %d bytes after %d", name, c.len(), mem, n)
 			}
-			c = c.remove(of(i))
-			if c.remove(of(i)) != c {
+			c = removeEntry(c, of(i))
+			if removeEntry(c, of(i)) != c {
 				t.Fatalf("%s: removed %d twice", name, i)
 			}
 		}

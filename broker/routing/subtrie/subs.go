@@ -74,7 +74,7 @@ func (t *Trie[S]) put(at *atomic.Pointer[subs[S]], of mqtt.Share, m Match[S]) (i
 		t.set(at, &subs[S]{many: &many[S]{plain: plain}})
 		return true
 	}
-	plain := old.many.plain.put(m, t.ofSubscriber(s))
+	plain := putEntry(old.many.plain, m, t.ofSubscriber(s))
 	t.set(at, &subs[S]{many: &many[S]{plain: plain, groups: old.many.groups}})
 	return plain.len() > old.many.plain.len()
 }
@@ -93,7 +93,7 @@ func (t *Trie[S]) putShared(at *atomic.Pointer[subs[S]], of mqtt.Share, m Match[
 	x := t.ofGroup(of.Name)
 	if g := at.Load().group(x); g != nil {
 		before := g.members.Load()
-		after := before.put(m, t.ofSubscriber(m.Subscriber))
+		after := putEntry(before, m, t.ofSubscriber(m.Subscriber))
 		g.members.Store(after)
 		return after.len() > before.len()
 	}
@@ -108,7 +108,7 @@ func (t *Trie[S]) putShared(at *atomic.Pointer[subs[S]], of mqtt.Share, m Match[
 	default:
 		all.plain = newLeaf([]Match[S]{old.one}, &t.mem)
 	}
-	all.groups = all.groups.put(g, x)
+	all.groups = putEntry(all.groups, g, x)
 	t.set(at, &subs[S]{many: &all})
 	return true
 }
@@ -164,7 +164,7 @@ func (t *Trie[S]) take(at *atomic.Pointer[subs[S]], share string, s S) (had bool
 		t.set(at, nil)
 		return true
 	}
-	plain := old.many.plain.remove(t.ofSubscriber(s))
+	plain := removeEntry(old.many.plain, t.ofSubscriber(s))
 	if plain == old.many.plain {
 		return false
 	}
@@ -180,7 +180,7 @@ func (t *Trie[S]) takeShared(at *atomic.Pointer[subs[S]], share string, s S) (ha
 		return false
 	}
 	before := g.members.Load()
-	after := before.remove(t.ofSubscriber(s))
+	after := removeEntry(before, t.ofSubscriber(s))
 	if after == before {
 		return false
 	}
@@ -190,7 +190,7 @@ func (t *Trie[S]) takeShared(at *atomic.Pointer[subs[S]], share string, s S) (ha
 	}
 	t.mem -= g.bytes()
 	all := *at.Load().many
-	all.groups = all.groups.remove(x)
+	all.groups = removeEntry(all.groups, x)
 	t.storeRemaining(at, all)
 	return true
 }

@@ -21,10 +21,10 @@ type removal struct {
 	lines map[membership.Node]uint64
 
 	// Set by Removing:
-	subs     *subtrie.Trie[string] // of its sessions, by name
-	groups   map[group][]string    // the members among its sessions
-	migrated map[string]bool       // the sessions in subs for which it only forwarded messages
-	records  []string              // the names of its pages in the store
+	subs     subtrie.Handle[string] // of its sessions, by name
+	groups   map[group][]string     // the members among its sessions
+	migrated map[string]bool        // the sessions in subs for which it only forwarded messages
+	records  []string               // the names of its pages in the store
 }
 
 type group struct {
@@ -51,7 +51,7 @@ func (x *removal) add(record string, page removalPage) {
 	for key, value := range page.Subscriptions {
 		name, sub, ok := parseSubscription(gossip.Record{Key: key, Value: value})
 		if mountpoint := format.ParseSession(name).Mountpoint; ok && sub.ShareName == "" {
-			x.subs.Insert(mountpoint, sub, name)
+			subtrie.Of(x.subs).Insert(mountpoint, sub, name)
 		} else if ok {
 			g := group{mountpoint, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}}
 			x.groups[g] = append(x.groups[g], name)
@@ -63,7 +63,7 @@ func (x *removal) add(record string, page removalPage) {
 // stayed has the sessions among them that have not migrated.
 func (r *Recovery) saveRemoval(n membership.Node, subs []gossip.Record, stayed map[string]bool) {
 	x, prefix := r.removed[n], format.NodeName(format.Removal, n)
-	x.subs, x.groups, x.migrated = subtrie.New[string](), map[group][]string{}, map[string]bool{}
+	x.subs, x.groups, x.migrated = subtrie.NewHandle[string](), map[group][]string{}, map[string]bool{}
 	if err := r.node.EachRecord(prefix, func(name string, value []byte) error {
 		var page removalPage
 		err := wire.Unmarshal(value, &page)

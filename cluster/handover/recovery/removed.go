@@ -218,7 +218,7 @@ func (r *Recovery) Removed(p *peer.Peer) {
 				r.migrator.Redirect(to, m, b)
 				return
 			}
-			subs.Match(m.Mountpoint, m.Topic, &found)
+			subtrie.Of(subs).Match(m.Mountpoint, m.Topic, &found)
 			if len(found.Plain) == 0 {
 				r.node.Drop(m, mqtt.DropLinkDown)
 				return
