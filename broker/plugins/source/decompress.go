@@ -61,10 +61,11 @@ func (l *fetchLimiter) Decompress(src []byte, codec kgo.CompressionCodecType) ([
 func decodedBytes(records []byte) (bytes int64) {
 	const recordBytes, headerBytes = 256, 80
 	for {
-		var r []byte
-		if r, records = cutBytes(records); len(r) == 0 {
+		r, rest := cutBytes(records)
+		if len(r) == 0 {
 			return bytes
 		}
+		records = rest
 		_, r = cutVarint(r[1:]) // attributes and timestamp
 		_, r = cutVarint(r)     // offset
 		_, r = cutBytes(r)      // key

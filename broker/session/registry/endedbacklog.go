@@ -132,10 +132,7 @@ func (r *Registry) passEndedPage(c *Client, x *endedBacklog, disk *ledger.Hold) 
 		a.Ending.Lock()
 		defer a.Ending.Unlock()
 	}
-	full := func(share *mqtt.Share) bool {
-		connected, ready := r.allTakers(x.Session.Mountpoint, *share, true)
-		return connected && !ready
-	}
+	full := func(share *mqtt.Share) bool { return r.Migrations().GroupIsFull(x.Session.Mountpoint, *share) }
 	if r.isClosed() {
 		return 0, context.Canceled
 	}

@@ -129,6 +129,13 @@ func (v Migrations) FillGap(key mqtt.SessionKey, entries []store.Entry, rest *se
 	return nil
 }
 
+// GroupIsFull reports whether the next page for PassOnShared should wait, because the connected members of a share group, or the
+// handoff queues for their nodes, have no room. It may wait for other nodes. Called without a lock.
+func (v Migrations) GroupIsFull(mountpoint string, group mqtt.Share) bool {
+	connected, ready := v.r.allTakers(mountpoint, group, true)
+	return connected && !ready
+}
+
 // PassOnShared gives messages for share groups to other members, in the commit of b. They were queued for a session that has
 // ended on another node. The caller calls flush once b is submitted.
 //

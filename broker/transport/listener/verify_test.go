@@ -135,7 +135,9 @@ func TestTLS_SizeOfCertificates(t *testing.T) {
 func TestTLS_VerificationNeedsASlot(t *testing.T) {
 	gate := newGate(1)
 	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.Gate, s.TLS.Require, s.TLS.HandshakeTimeout = gate, true, time.Hour })
-	_, _ = gate.chains.acquire(time.Hour, nil)
+	for range cap(gate.chains.slots) {
+		_, _ = gate.chains.acquire(time.Hour, nil)
+	}
 	var releasing sync.WaitGroup
 	releasing.Go(func() {
 		defer gate.chains.release()

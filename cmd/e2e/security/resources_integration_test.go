@@ -417,7 +417,7 @@ var floods = []resource{
 		var publishers []peer
 		sockets := pressure.SafeSocketMemory() >> 17
 		if sockets > 15_000 {
-			x.t.Skip("SKIP unread-input: net.ipv4.tcp_mem is too large to be reached")
+			x.t.Fatal("net.ipv4.tcp_mem is too large to be reached; run the test in a cgroup with a memory limit of 8 GB")
 		}
 		for range sockets {
 			publishers = append(publishers, x.client())
