@@ -213,3 +213,43 @@ func TestShare_HandoffQueueIsShort(t *testing.T) {
 		}
 	})
 }
+
+// TestShare_BacklogOfAnAbsentNodeIsPaced is the same for a member whose node is down.
+func TestShare_BacklogOfAnAbsentNodeIsPaced(t *testing.T) {
+	const count = 8 * session.LoadPage
+	o := clustertest.Options{Set: []string{fmt.Sprint("max_online_messages=", 3*session.LoadPage)}}
+	publish := func(t *testing.T, x *clustertest.Nodes) {
+		scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(count)...)
+	}
+	for _, restart := range []bool{false, true} {
+		expect := func(t *testing.T, holder *clustertest.Node, other *brokertest.Client) {
+			scenario.Sleep(30 * time.Second)
+			if restart {
+				holder.Kill()
+				holder.Start()
+				scenario.Sleep(30 * time.Second)
+			}
+			expectInAnyOrder(t, other, count)
+		}
+		scenario.ThreeNodes(t, fmt.Sprint("fenced, restart=", restart), o, func(t *testing.T, x *clustertest.Nodes) {
+			offlineMember(x, 3, "c")
+			publish(t, x)
+			scenario.Converge(x)
+			x.Node(3).Kill()
+			scenario.Sleep(15 * time.Second)
+			other := slowMember(x, 2, "other")
+			endSession(x.Node(1), "c")
+			x.Node(3).Start()
+			expect(t, x.Node(3), other)
+		})
+		scenario.ThreeNodes(t, fmt.Sprint("removed, restart=", restart), o, func(t *testing.T, x *clustertest.Nodes) {
+			offlineMember(x, 3, "c")
+			x.Node(3).Kill()
+			scenario.Sleep(15 * time.Second)
+			publish(t, x)
+			other := slowMember(x, 2, "other")
+			must(t, x.Node(1).TakeOut(x.Node(3)))
+			expect(t, x.Node(1), other)
+		})
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
@@ -64,7 +65,7 @@ func TestTenants_GossipYieldsToMessages(t *testing.T) {
 func overwriteRetained(c *brokertest.Client, prefix string) {
 	for i := range 800 {
 		c.Send(&packet.Publish{Topic: fmt.Sprint(prefix, i%20), Payload: slices.Repeat([]byte{byte(i)}, 100_000), Retain: true})
-		<-time.After(time.Millisecond)
+		timetest.Sleep(time.Millisecond)
 	}
 }
 

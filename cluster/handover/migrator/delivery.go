@@ -270,7 +270,7 @@ func (m *Migrator) deliver(now time.Time, client string, p forwardHeader, msg *m
 	c, old := p.Delivery, p.salvaged || !p.operator && p.generation != claim.Generation
 	switch {
 	case !old:
-	case claim.Node == 0 || claim.Cleared > p.generation && p.generation != claim.Generation:
+	case hasEnded(claim, p.generation):
 		m.drop(now, client, p, msg, b)
 		return nil
 	case claim.Node != self:

@@ -10,7 +10,6 @@ import (
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
-	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
@@ -302,53 +301,36 @@ func (m *Migrator) forward(r *remainder) error {
 	m.mu.Lock()
 	after, ended := r.After, r.Ended
 	m.mu.Unlock()
-	var b store.Batch
 	if after < r.UpTo {
 		// The Fetched may have overtaken the gossip. The session would then still be a member of its groups on its last node.
 		if ended && !m.node.Sleep(m.node.Context, local.Patience) {
 			return m.node.Context.Err()
 		}
-		if mountpoint := format.ParseSession(r.Client).Mountpoint; m.node.Registry.Tenants.Of(mountpoint) != nil {
-			defer m.forwarding.Await(transfer.Lane{Node: m.node.Self, Mountpoint: mountpoint}, largeQueues)()
-		}
-		err := m.transfers.Each(r.key(), after, r.UpTo, func(p *transfer.Page) error {
-			groups := groupsOf(p.Entries)
-			if ended && len(groups) > 0 && !m.awaitWithdrawal(r.Client) {
-				return m.node.Context.Err()
-			}
-			for !m.hasRoom(r.Client, ended, groups) && m.node.Sleep(m.node.Context, retryFetch) {
-			}
-			if err := m.node.Context.Err(); err != nil {
+		if ended && r.restored { // this incarnation may not know the other members yet
+			if err := m.table.Until(m.node.Context, func() bool { return m.members.Current() && !m.RoutesStale() }); err != nil {
 				return err
 			}
-			r.charge.Release(min(int64(p.Entries.Size()), r.charge.Size())) // first, so that the receivers have the room
-			var shared []mqtt.Queued
-			for _, e := range p.Entries {
-				after = e.Number
-				if !ended {
-					if r.Orphaned == 0 && m.KeepOrphan(r.Client, e.Message, e.Delivery, &b) {
-						continue
-					}
-					e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // the queue has an entry for each identifier
-					m.Salvage(time.Now(), r.Client, r.Epoch, migration.Delivery{}, e.Message, e.Delivery, &b)
-				} else if e.Delivery.Share != nil {
-					shared = append(shared, e.Queued)
+		}
+		if mountpoint := format.ParseSession(r.Client).Mountpoint; m.node.Registry.Tenants.Of(mountpoint) != nil {
+			lane := transfer.Lane{Node: m.node.Self, Mountpoint: mountpoint}
+			if ended { // it may wait long for a share group
+				lane.Node = 0
+			}
+			defer m.forwarding.Await(lane, largeQueues)()
+		}
+		err := m.transfers.Each(r.key(), after, r.UpTo, func(p *transfer.Page) error {
+			for entries := range slices.Chunk(p.Entries, groupPage) {
+				if err := m.forwardEntries(r, ended, entries); err != nil {
+					return err
 				}
 			}
-			if ended && shared == nil {
-				return nil
-			}
-			flush := m.node.Registry.Migrations().PassOnShared(time.Now(), format.ParseSession(r.Client), shared, &b)
-			defer flush()
-			r.trim(after, &b)
-			b.Admitted = true // a disk that is nearly full would otherwise commit only the trim
-			defer b.Reset()
-			return m.node.Commit(&b)
+			return nil
 		})
 		if err != nil {
 			return err
 		}
 	}
+	var b store.Batch
 	r.delete(&b)
 	if err := m.node.Commit(&b); err != nil {
 		return err
@@ -358,6 +340,44 @@ func (m *Migrator) forward(r *remainder) error {
 	r.charge.Close()
 	delete(m.remainders, r.ID)
 	return nil
+}
+
+// groupPage is the number of messages for which a share group has room if it is not full.
+const groupPage = 256
+
+// forwardEntries passes on some entries for forward in one commit, once there is room.
+func (m *Migrator) forwardEntries(r *remainder, ended bool, entries transfer.Entries) error {
+	groups := groupsOf(entries)
+	if ended && len(groups) > 0 && !m.awaitWithdrawal(r.Client) {
+		return m.node.Context.Err()
+	}
+	for !m.hasRoom(r, ended, groups) && m.node.Sleep(m.node.Context, retryFetch) {
+	}
+	if err := m.node.Context.Err(); err != nil {
+		return err
+	}
+	r.charge.Release(min(int64(entries.Size()), r.charge.Size())) // first, so that the receivers have the room
+	var b store.Batch
+	var shared []mqtt.Queued
+	for _, e := range entries {
+		if !ended {
+			if r.Orphaned == 0 && m.KeepOrphan(r.Client, e.Message, e.Delivery, &b) {
+				continue
+			}
+			e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // the queue has an entry for each identifier
+			m.Salvage(time.Now(), r.Client, r.Epoch, migration.Delivery{}, e.Message, e.Delivery, &b)
+		} else if e.Delivery.Share != nil {
+			shared = append(shared, e.Queued)
+		}
+	}
+	if ended && shared == nil {
+		return nil
+	}
+	flush := m.node.Registry.Migrations().PassOnShared(time.Now(), format.ParseSession(r.Client), shared, &b)
+	defer flush()
+	r.trim(entries[len(entries)-1].Number, &b)
+	b.Admitted = true // a disk that is nearly full would otherwise commit only the trim
+	return m.node.Commit(&b)
 }
 
 // awaitWithdrawal waits until a session that has left is no longer a member of share groups here. Messages for that member
@@ -385,16 +405,18 @@ func groupsOf(entries []store.Entry) map[mqtt.Share]bool {
 	return groups
 }
 
-// hasRoom reports whether all handoff queues that a page may go to have room for it: that for the owner of its session, unless the
-// session has ended, and those for the members of its share groups. The router may choose any of these.
-func (m *Migrator) hasRoom(client string, ended bool, groups map[mqtt.Share]bool) bool {
-	mountpoint, owner := format.ParseSession(client).Mountpoint, m.members.Peer(m.table.Lookup(client).Node)
-	room := ended || owner == nil || owner.HasRoom(mountpoint)
-	for group := range groups {
-		m.node.Router.Members(mountpoint, group, func(member router.Subscriber) {
-			node, remote := member.(router.HandoffSubscriber)
-			room = room && (!remote || node.HasRoom(mountpoint))
-		})
+// hasRoom reports whether there is room for a page of a remainder: in the handoff queue for the owner of its session, or in its share groups
+// if that session has ended.
+func (m *Migrator) hasRoom(r *remainder, ended bool, groups map[mqtt.Share]bool) bool {
+	mountpoint, claim := format.ParseSession(r.Client).Mountpoint, m.table.Lookup(r.Client)
+	if !ended && !hasEnded(claim, r.Epoch) {
+		owner := m.members.Peer(claim.Node)
+		return owner == nil || owner.HasRoom(mountpoint)
 	}
-	return room
+	for group := range groups {
+		if m.node.Registry.Migrations().GroupIsFull(mountpoint, group) {
+			return false
+		}
+	}
+	return true
 }
