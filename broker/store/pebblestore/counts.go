@@ -14,6 +14,7 @@ import (
 type refCounts struct {
 	cache map[uint64]*refCount
 	dirty []uint64 // changed by the group, in order of first change
+	read  int64    // total bytes that readCount has read; a first count is stored with its message
 
 	// seen has the messages of the current store.Batch. The value is 0 for a message with one reference,
 	// unnumbered for a shared message without a number, and otherwise its number.
@@ -110,6 +111,7 @@ func (p *plan) readCount(mid uint64) (uint64, error) {
 		}
 		d := view(v)
 		n := d.count()
+		p.refs.read += int64(len(v))
 		c.Close()
 		if d.err != nil {
 			return 0, damaged(p.key, d.err)

@@ -151,6 +151,9 @@ func (s *Store) load() error {
 	if err := s.plan.ids.read(s.db); err != nil {
 		return err
 	}
+	if err := s.plan.sharing.read(s.db); err != nil {
+		return err
+	}
 	if s.plan.deleted, err = readDeleted(s.db); err != nil {
 		return err
 	}
@@ -202,6 +205,7 @@ func (s *Store) openDB(exists bool) (db *pebble.DB, err error) {
 	}
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
+		o.Levels[i].BlockSizeThreshold = 1 // per cent; a large value gets its own block, so that it is not read with the small ones before it
 	}
 	o.Experimental.SpanPolicyFunc = s.tableEnd
 	return openPebble(s.dir, o, s.failing)

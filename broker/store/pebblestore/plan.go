@@ -19,6 +19,7 @@ type plan struct {
 	sessionCache *sessionCache
 	trimEnds     *trimEnds
 	refs         refCounts
+	sharing      sharingTopics
 
 	groups    uint64  // begun so far
 	entries   []entry // touched by the group
@@ -70,7 +71,8 @@ type plannedRetained struct {
 }
 
 func newPlan(db *pebble.DB, known *sessionCache, ends *trimEnds) *plan {
-	return &plan{db: db, sessionCache: known, trimEnds: ends, refs: refCounts{cache: map[uint64]*refCount{}}, recent: map[entryID]stored{}}
+	return &plan{db: db, sessionCache: known, trimEnds: ends, refs: refCounts{cache: map[uint64]*refCount{}}, recent: map[entryID]stored{},
+		sharing: sharingTopics{}}
 }
 
 // renewEvery is the number of groups after which the maps are reallocated. A map never shrinks, so clearing
@@ -310,12 +312,12 @@ func (p *plan) stamp(t time.Time) {
 func (p *plan) retain(m *mqtt.Message, put bool) error {
 	name := mqtt.SessionKey{Mountpoint: m.Mountpoint, ClientID: m.Topic}
 	k := p.retained[name]
-	if k == nil && m.Mountpoint == store.InternalMountpoint { // a record never shares its message, so the old one need not be read
+	p.key = appendName(p.key[:0], tagRetained, name)
+	if k == nil && !p.sharing.mayShare(m.Mountpoint, p.key) {
 		k = &plannedRetained{}
 		p.retained[name] = k
 	} else if k == nil {
 		k = &plannedRetained{}
-		p.key = appendName(p.key[:0], tagRetained, name)
 		v, c, err := p.db.Get(p.key)
 		switch {
 		case errors.Is(err, pebble.ErrNotFound):
@@ -337,9 +339,14 @@ func (p *plan) retain(m *mqtt.Message, put bool) error {
 			return err
 		}
 	}
+	shared := k.mid != 0
 	k.message, k.mid = nil, 0
 	if put {
 		k.message, k.mid = m, p.refs.refer(&p.ids, m)
+	}
+	if shares := k.mid != 0; shares != shared && m.Mountpoint != "" {
+		p.key = appendName(p.key[:0], tagRetained, name)
+		p.sharing.set(p.key, shares)
 	}
 	return nil
 }

@@ -329,10 +329,10 @@ func (p *plan) reclaim() error {
 		return err
 	}
 	defer it.Close()
-	n := 0
+	n, enough := 0, p.refs.read+maxTailBytes
 	var last []byte
 	ok := it.First()
-	for ; ok && n < reclaimLimit; ok = it.Next() {
+	for ; ok && n < reclaimLimit && p.refs.read < enough; ok = it.Next() {
 		d := view(it.Value())
 		d.delivery()
 		mid := d.reference()
