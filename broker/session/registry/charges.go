@@ -38,7 +38,7 @@ func (r *Registry) openPools() {
 	open := r.Ledger.Pool
 	r.pools = pools{
 		count:    open(ledger.Budget{Name: "tenant_sessions", Resource: ledger.Slots}),
-		sessions: open(ledger.Budget{Name: "sessions", Resource: ledger.Memory, Free: r.sessionRoom}),
+		sessions: open(ledger.Budget{Name: "sessions", Resource: ledger.Memory, LongLived: true, Free: r.sessionRoom}),
 		queues:   open(ledger.Budget{Name: "queues", Resource: ledger.Disk, TenantLimit: r.maxQueued, Migrates: true}),
 		short:    open(ledger.Budget{Name: "queues.short", Resource: ledger.Disk}),
 		pinned:   open(ledger.Budget{Name: "queues.pinned", Resource: ledger.Memory, Separate: true}),

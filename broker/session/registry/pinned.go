@@ -20,6 +20,8 @@ const (
 	sharedPayload = 128
 	// EntryBytes is the memory of a message in a session beyond mqtt.Message.Size: its entry in a list that grows by doubling.
 	EntryBytes = 256
+	// scarceGranule replaces granule as the memory that a confined session may hold while memory is short.
+	scarceGranule = 4 << 10
 )
 
 // census is the state of CountUsers.
@@ -147,15 +149,21 @@ func (c *Client) OverAllowance() bool {
 	return parties != nil && (*parties)[c.reg.Ledger.Party(c.payer)]
 }
 
+// messageMemory is messageBytes with the entries, which take more than small messages themselves.
+func (c *Client) messageMemory() int64 {
+	return c.messageBytes() + EntryBytes*int64(c.queued()+c.st.Inflight())
+}
+
 // confine sets whether the session is confined, by the last count. A connected client that keeps up is spared until memory is short.
 func (c *Client) confine() {
-	c.st.Confined = c.OverAllowance() && (c.conn == nil || c.messageBytes() > granule || c.reg.memoryShort())
+	c.st.Confined = c.OverAllowance() && (c.conn == nil || c.messageMemory() > granule || c.reg.memoryShort())
 }
 
 // pins reports whether a confined session must refuse a message, because it cannot wait in the store.
 func (c *Client) pins(size int, d mqtt.Delivery) bool {
 	if !c.st.Persistent() || d.QoS == mqtt.AtMostOnce {
-		return c.online && c.messageBytes() > granule
+		held := c.messageMemory()
+		return c.online && (held > granule || held > scarceGranule && c.reg.memoryShort())
 	}
 	return c.limits().LIFO && (!c.online || size > smallMessage || c.queued() > 0) && c.reg.memoryShort()
 }
