@@ -238,7 +238,9 @@ func TestShare_BacklogOfAnAbsentNodeIsPaced(t *testing.T) {
 			x.Node(3).Kill()
 			scenario.Sleep(15 * time.Second)
 			other := slowMember(x, 2, "other")
-			endSession(x.Node(1), "c")
+			again := scenario.Persistent("c")
+			again.CleanStart = true
+			x.Node(1).Connect(again)
 			x.Node(3).Start()
 			expect(t, x.Node(3), other)
 		})
