@@ -40,7 +40,11 @@ func (b *Broker) isolates() bool { return len(b.Tenants.All()) > 0 && b.Pressure
 
 // countUsers calls registry.Registry.CountUsers for the nodes on this machine, and closes connections as that demands.
 func (b *Broker) countUsers() {
-	isolate := b.isolates()
+	isolate, fragmentation := b.isolates(), int64(0)
+	if isolate {
+		fragmentation = b.Pressure.Fragmentation()
+	}
+	b.Ledger.ChargeFragmentation(fragmentation)
 	if excess := b.Registry.CountUsers(isolate); len(excess) > 0 {
 		b.Server.ShedExcess(time.Now(), excess)
 	}

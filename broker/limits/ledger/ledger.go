@@ -46,6 +46,8 @@ type Budget struct {
 	Migrates bool
 	// Separate is set for memory that is not added to Ledger.TenantMemory, for example because it gets there in another way.
 	Separate bool
+	// LongLived is set for memory in small objects whose sizes and lifetimes clients choose, see Ledger.ChargeFragmentation.
+	LongLived bool
 }
 
 // Ledger has the pools of one node. Safe for concurrent use. The zero value has no tenants.
@@ -64,6 +66,9 @@ type Ledger struct {
 	replicated   *Pool // see LimitReplicated
 	disk         diskPools
 
+	dividing      sync.Mutex // held during ChargeFragmentation
+	fragmentation *Pool      // nil until there is some; guarded by dividing
+
 	mu    sync.Mutex
 	pools map[string]*Pool
 }
@@ -77,7 +82,7 @@ func (l *Ledger) Pool(b Budget) *Pool {
 	}
 	p := l.pools[b.Name]
 	if p == nil {
-		p = &Pool{ledger: l, tenants: map[string]int64{}, overdrafts: map[string]int64{}, principals: map[mqtt.Principal]int64{}}
+		p = &Pool{ledger: l, tenants: map[string]int64{}, overdrafts: map[string]int64{}, gaps: map[string]int64{}, principals: map[mqtt.Principal]int64{}}
 		l.pools[b.Name] = p
 	}
 	p.budget.Store(&b)
@@ -104,6 +109,7 @@ type Pool struct {
 	principals map[mqtt.Principal]int64
 	overdrafts map[string]int64 // the part of tenants that is beyond their shares; without zeros
 	overdrawn  int64            // their sum
+	gaps       map[string]int64 // by mountpoint, the most fragmentation that its releases can have left; without zeros
 	inherited  map[string]int64 // by mountpoint, the number of nodes that are back but whose limits a tenant still needs
 }
 
@@ -206,6 +212,9 @@ func (p *Pool) add(who mqtt.Principal, n int64) {
 		n += p.chargeRows(who, int64(len(p.principals)-rows))
 		p.overdraw(mountpoint, n)
 		addTo(p.tenants, mountpoint, n)
+		if n < 0 {
+			p.noteRelease(mountpoint, -n)
+		}
 		if parent := p.parent(mountpoint); parent != nil {
 			parent.Charge(who, n)
 		}

@@ -21,6 +21,22 @@ func inUse() int64 {
 	return held - min(free, int64(s[2].Value.Uint64()), held)
 }
 
+// Fragmentation returns the bytes of the heap that are free, but only for objects of certain sizes. It is 0 while less than three quarters of
+// the limit are in use without garbage, and for a simulated machine: those who delete data should get the room back.
+func (w *Watch) Fragmentation() int64 {
+	used, limit := w.Memory()
+	if limit <= 0 || w.setHeapLimit == nil {
+		return 0
+	}
+	s := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/unused:bytes"}}
+	metrics.Read(s)
+	garbage := max(0, int64(s[0].Value.Uint64())-int64(s[1].Value.Uint64()))
+	if used-garbage < limit/4*3 {
+		return 0
+	}
+	return int64(s[2].Value.Uint64())
+}
+
 // collect runs a garbage collection if there is much garbage, or always if all is set. Near its
 // limit Go would collect only later, and garbage must not count as memory in use.
 func collect(all bool) bool {

@@ -36,7 +36,7 @@ func (s *Store) refusesTopicLocked(sp *space, m *mqtt.Message) error {
 // ChargeTo makes the store charge its messages to a ledger. The functions are those of ledger.Budget. The store must be
 // empty and not in use.
 func (s *Store) ChargeTo(l *ledger.Ledger, free func() int64, tenantLimit func(mountpoint string) int64) {
-	s.pool = l.Pool(ledger.Budget{Name: "retained", Resource: ledger.Memory, Free: free, TenantLimit: tenantLimit, Limit: func() int64 {
+	s.pool = l.Pool(ledger.Budget{Name: "retained", Resource: ledger.Memory, LongLived: true, Free: free, TenantLimit: tenantLimit, Limit: func() int64 {
 		if s.limit == nil {
 			return 0
 		}

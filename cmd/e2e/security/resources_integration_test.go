@@ -413,6 +413,32 @@ var floods = []resource{
 		}
 		return timetest.Until(time.Minute, func() bool { return x.counted("connections_shed") > 0 })
 	}},
+	{name: "small retained messages for clients that do not read", exhaust: func(x *tenant) bool {
+		x.client().retainAll(5000, func(i int) (string, []byte) { return fmt.Sprint("t/", i), noise[:1] })
+		var subscribers []peer
+		for range 3000 {
+			subscribers = append(subscribers, x.client())
+		}
+		for _, c := range subscribers {
+			x.check(c.Send(subscribePacket("t/#")))
+		}
+		return !refused(2000, func(int) error { return x.do("tenant/show") }) && x.counted("queue_message_in") < 3000*500
+	}},
+	{name: "small messages for clients that do not read", exhaust: func(x *tenant) bool {
+		for range 10_000 {
+			x.check(x.client().subscribe("t"))
+		}
+		c := x.client()
+		return refused(600, func(int) error { return c.publish("t", noise[:1], false) }) || x.dropped()
+	}},
+	{name: "heap fragmentation", exhaust: func(x *tenant) bool {
+		c := x.client()
+		for _, size := range []int{1408, 1792, 1024, 896, 1152, 768, 704, 640} { // size classes of Go's heap
+			n := c.retainAll(200_000, func(i int) (string, []byte) { return fmt.Sprint(size, "/", i), noise[:size-24] })
+			c.retainAll(n/8*7, func(i int) (string, []byte) { return fmt.Sprint(size, "/", i+i/7), nil })
+		}
+		return strings.Contains(strings.Join(x.broker.Admin(x.t, "ledger", "show", "pool=fragmentation"), ""), "acme")
+	}},
 	{name: "unread input", exhaust: func(x *tenant) bool {
 		var publishers []peer
 		sockets := pressure.SafeSocketMemory() >> 17
@@ -1139,6 +1165,25 @@ func (c peer) exchange(request packet.Packet) error {
 
 func (c peer) publish(topic string, payload []byte, retain bool) error {
 	return c.exchange(&packet.Publish{Topic: topic, Payload: payload, Retain: retain, QoS: 1, PacketID: 1})
+}
+
+// retainAll publishes up to n retained messages, many at a time, until one is refused. It returns how many were accepted.
+func (c peer) retainAll(n int, message func(i int) (topic string, payload []byte)) (accepted int) {
+	for sent := 0; sent < n && accepted == sent; {
+		var batch []packet.Packet
+		for ; sent < n && len(batch) < 200; sent++ {
+			topic, payload := message(sent)
+			batch = append(batch, &packet.Publish{Topic: topic, Payload: payload, Retain: true, QoS: 1, PacketID: uint16(1 + len(batch))})
+		}
+		_ = c.Send(batch...) // then none is acknowledged
+		for range batch {
+			p, _ := c.Receive()
+			if ack, is := p.(*packet.Puback); is && !ack.Code.IsError() {
+				accepted++
+			}
+		}
+	}
+	return accepted
 }
 
 func (c peer) subscribe(filters ...string) error { return c.exchange(subscribePacket(filters...)) }
