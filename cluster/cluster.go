@@ -119,7 +119,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	c.commands = commands.New(parts, c.sessions, c.spools)
 	links.Addressed, links.Hold, links.Unpublished = c.migrator.Addressed, c.migrator.Hold, c.retained.Unpublished
 	c.wills.TakenOver, c.migrator.FlushWills = c.sessions.TakenOver, c.wills.Flush
-	c.migrator.RoutesStale = c.remote.Stale
+	c.migrator.RoutesStale, c.migrator.Opened = c.remote.Stale, c.sessions.Opened()
 	c.recovery.Opened, c.spools.Replicated = c.sessions.Opened(), c.lease.Replicated()
 	c.lease.Uninformed = func() bool { return c.recovery.Learner() && c.sessions.Joining() }
 	c.local.Changed = c.migrator.Subscribed

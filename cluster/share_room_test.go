@@ -255,3 +255,22 @@ func TestShare_BacklogOfAnAbsentNodeIsPaced(t *testing.T) {
 		})
 	}
 }
+
+// TestShare_BacklogWaitsForAWholePage: the limit of the next member's queue is no multiple of a page.
+func TestShare_BacklogWaitsForAWholePage(t *testing.T) {
+	const count = 8 * session.LoadPage
+	o := clustertest.Options{Set: []string{"max_online_messages=1000"}}
+	scenario.ThreeNodes(t, "removed", o, func(t *testing.T, x *clustertest.Nodes) {
+		offlineMember(x, 3, "c")
+		x.Node(3).Kill()
+		scenario.Sleep(15 * time.Second)
+		scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(count)...)
+		slow := scenario.Persistent("other")
+		slow.ReceiveMaximum = 1
+		other, _ := x.Node(2).Connect(slow)
+		other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		must(t, x.Node(1).TakeOut(x.Node(3)))
+		scenario.Sleep(30 * time.Second)
+		expectInAnyOrder(t, other, count)
+	})
+}

@@ -338,7 +338,7 @@ func (c *Commands) unfinished() string {
 	if n := c.Node.Registry.Lifecycle.Backlog(); n > 0 {
 		return fmt.Sprintf("%d client events are not published yet", n)
 	}
-	if n := c.Node.Registry.EndedBacklogs(); n > 0 {
+	if n := c.Node.Registry.EndedBacklogs() + c.Migrator.EndedBacklogs(); n > 0 {
 		return fmt.Sprintf("%d sessions that have ended are still passing messages to their share groups; disconnect members that have stopped taking them", n)
 	}
 	if c.Recovery.RemovalPending() {

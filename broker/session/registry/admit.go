@@ -26,7 +26,7 @@ func (c *Client) Full(m *mqtt.Message, d mqtt.Delivery, others int) mqtt.DropRea
 // Defer reports whether a message that can wait elsewhere, such as a retained one, should: it exceeds a quota or allowance of which
 // the client is about to free some. Deferring is then true until it has. The caller holds the lock.
 func (c *Client) Defer(m *mqtt.Message, d mqtt.Delivery) bool {
-	if c.messageBytes() == 0 || !c.OverAllowance() && c.overQuota(m.Size(), &d, false) == mqtt.DropNone {
+	if c.messageBytes() == 0 || !c.exceedsScarceGranule() && c.overQuota(m.Size(), &d, false) == mqtt.DropNone {
 		return false
 	}
 	c.chargeMessages(c.messageBytes())

@@ -20,7 +20,7 @@ const (
 	sharedPayload = 128
 	// EntryBytes is the memory of a message in a session beyond mqtt.Message.Size: its entry in a list that grows by doubling.
 	EntryBytes = 256
-	// scarceGranule replaces granule as the memory that a confined session may hold while memory is short.
+	// scarceGranule replaces granule as the memory that a tenant's confined session may hold while memory is short, and of retained messages.
 	scarceGranule = 4 << 10
 )
 
@@ -154,6 +154,11 @@ func (c *Client) messageMemory() int64 {
 	return c.messageBytes() + EntryBytes*int64(c.queued()+c.st.Inflight())
 }
 
+// exceedsScarceGranule reports whether the session holds more than scarceGranule although its tenant has pinned too much.
+func (c *Client) exceedsScarceGranule() bool {
+	return c.OverAllowance() && c.messageMemory() > scarceGranule && c.reg.Tenants.Of(c.key.Mountpoint) != nil
+}
+
 // confine sets whether the session is confined, by the last count. A connected client that keeps up is spared until memory is short.
 func (c *Client) confine() {
 	c.st.Confined = c.OverAllowance() && (c.conn == nil || c.messageMemory() > granule || c.reg.memoryShort())
@@ -162,8 +167,7 @@ func (c *Client) confine() {
 // pins reports whether a confined session must refuse a message, because it cannot wait in the store.
 func (c *Client) pins(size int, d mqtt.Delivery) bool {
 	if !c.st.Persistent() || d.QoS == mqtt.AtMostOnce {
-		held := c.messageMemory()
-		return c.online && (held > granule || held > scarceGranule && c.reg.memoryShort())
+		return c.online && (c.messageMemory() > granule || c.exceedsScarceGranule() && c.reg.memoryShort())
 	}
 	return c.limits().LIFO && (!c.online || size > smallMessage || c.queued() > 0) && c.reg.memoryShort()
 }

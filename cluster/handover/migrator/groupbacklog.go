@@ -9,6 +9,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/transport/format"
+	"github.com/lunemq/lunemq/cluster/transport/wire"
 )
 
 // hasEnded reports whether no session takes the messages of a generation, given the client's present ownership record.
@@ -68,6 +69,43 @@ func (g *GroupBacklogs) Keep(msg *mqtt.Message, d mqtt.Delivery, b *store.Batch)
 // Release starts to pass the messages on. All batches of Keep must be submitted.
 func (g *GroupBacklogs) Release() {
 	for _, r := range g.stored {
-		g.migrator.node.Go(func() { g.migrator.keep(r) })
+		g.migrator.node.Go(func() {
+			g.migrator.saveSize(r)
+			g.migrator.keep(r)
+		})
 	}
+}
+
+// saveSize stores the charge of a remainder that has all its entries.
+func (m *Migrator) saveSize(r *remainder) {
+	if m.awaitAppends(r) == nil {
+		var b store.Batch
+		m.mu.Lock()
+		r.Bytes = r.charge.Size()
+		b.PinRecord(r.key().ClientID, wire.Marshal(r))
+		m.mu.Unlock()
+		m.node.Committed(m.node.Commit(&b))
+	}
+}
+
+// AwaitRoutes waits until a node that has just started knows the members of share groups on the nodes that run. It returns false if the node stops.
+func (m *Migrator) AwaitRoutes() bool {
+	select {
+	case <-m.Opened: // which gives up on a member without a link
+	case <-m.node.Context.Done():
+		return false
+	}
+	return m.table.Until(m.node.Context, func() bool { return m.members.Current() && !m.RoutesStale() }) == nil
+}
+
+// EndedBacklogs returns the number of remainders that only have messages for share groups to pass on.
+func (m *Migrator) EndedBacklogs() (n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, r := range m.remainders {
+		if r.Ended {
+			n++
+		}
+	}
+	return n
 }

@@ -30,6 +30,8 @@ type Migrator struct {
 	FlushWills func(client string)
 	// RoutesStale is routes.Remote.Stale. Set before Start.
 	RoutesStale func() bool
+	// Opened is closed when clients can register. Set before Start.
+	Opened <-chan struct{}
 	// RemovalPending is recovery.Recovery.RemovalPending. Set before Start.
 	RemovalPending func() bool
 
@@ -45,6 +47,7 @@ type Migrator struct {
 	transfers  *transfer.Transfers
 	copying    transfer.Turns // of large queues
 	forwarding transfer.Turns // of a tenant's remainders
+	sharing    transfer.Turns // see awaitRoom
 	memory     *ledger.Pool   // see HoldMemory
 	recording  *ledger.Pool   // of session.recorded
 	departures fair.Gate      // see reservation

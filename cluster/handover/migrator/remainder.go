@@ -10,7 +10,9 @@ import (
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/forward/peer"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
 	"github.com/lunemq/lunemq/cluster/handover/transfer"
@@ -306,10 +308,8 @@ func (m *Migrator) forward(r *remainder) error {
 		if ended && !m.node.Sleep(m.node.Context, local.Patience) {
 			return m.node.Context.Err()
 		}
-		if ended && r.restored { // this incarnation may not know the other members yet
-			if err := m.table.Until(m.node.Context, func() bool { return m.members.Current() && !m.RoutesStale() }); err != nil {
-				return err
-			}
+		if ended && r.restored && !m.AwaitRoutes() {
+			return m.node.Context.Err()
 		}
 		if mountpoint := format.ParseSession(r.Client).Mountpoint; m.node.Registry.Tenants.Of(mountpoint) != nil {
 			lane := transfer.Lane{Node: m.node.Self, Mountpoint: mountpoint}
@@ -351,8 +351,7 @@ func (m *Migrator) forwardEntries(r *remainder, ended bool, entries transfer.Ent
 	if ended && len(groups) > 0 && !m.awaitWithdrawal(r.Client) {
 		return m.node.Context.Err()
 	}
-	for !m.hasRoom(r, ended, groups) && m.node.Sleep(m.node.Context, retryFetch) {
-	}
+	defer m.awaitRoom(r, ended, groups)()
 	if err := m.node.Context.Err(); err != nil {
 		return err
 	}
@@ -405,18 +404,37 @@ func groupsOf(entries []store.Entry) map[mqtt.Share]bool {
 	return groups
 }
 
-// hasRoom reports whether there is room for a page of a remainder: in the handoff queue for the owner of its session, or in its share groups
-// if that session has ended.
-func (m *Migrator) hasRoom(r *remainder, ended bool, groups map[mqtt.Share]bool) bool {
-	mountpoint, claim := format.ParseSession(r.Client).Mountpoint, m.table.Lookup(r.Client)
-	if !ended && !hasEnded(claim, r.Epoch) {
-		owner := m.members.Peer(claim.Node)
-		return owner == nil || owner.HasRoom(mountpoint)
-	}
-	for group := range groups {
-		if m.node.Registry.Migrations().GroupIsFull(mountpoint, group) {
-			return false
+// awaitRoom waits until the node stops, or there is room for entries of a remainder: in the handoff queue for the owner of its session, or in
+// their share groups if that session has ended. Until the caller calls done, no other remainder takes the room of these groups.
+func (m *Migrator) awaitRoom(r *remainder, ended bool, groups map[mqtt.Share]bool) (done func()) {
+	mountpoint := format.ParseSession(r.Client).Mountpoint
+	for room := false; !room; room = room || !m.node.Sleep(m.node.Context, retryFetch) {
+		switch claim := m.table.Lookup(r.Client); {
+		case !ended && !hasEnded(claim, r.Epoch):
+			owner := m.members.Peer(claim.Node)
+			room = owner == nil || owner.HasRoom(mountpoint)
+		case len(groups) == 0:
+			room = true
+		default:
+			done = m.sharing.Await(transfer.Lane{Mountpoint: mountpoint}, 1)
+			if m.groupsHaveRoom(mountpoint, groups) {
+				return done
+			}
+			done()
 		}
 	}
-	return true
+	return func() {}
+}
+
+// groupsHaveRoom reports whether no group is full. The router may choose any node with a link, so each of these needs room in its handoff queue.
+func (m *Migrator) groupsHaveRoom(mountpoint string, groups map[mqtt.Share]bool) bool {
+	room := true
+	for group := range groups {
+		m.node.Router.Members(mountpoint, group, func(member router.Subscriber) {
+			node, remote := member.(*peer.Peer)
+			room = room && (!remote || !node.Up() || node.HasRoom(mountpoint))
+		})
+		room = room && !m.node.Registry.Migrations().GroupIsFull(mountpoint, group)
+	}
+	return room
 }

@@ -270,11 +270,6 @@ func (r *Recovery) awaitGroups() bool {
 	case <-r.Opened:
 		return true
 	default:
+		return r.migrator.AwaitRoutes()
 	}
-	select {
-	case <-r.Opened: // which gives up on a member without a link
-	case <-r.node.Context.Done():
-		return false
-	}
-	return r.table.Until(r.node.Context, func() bool { return r.members.Current() && !r.migrator.RoutesStale() }) == nil
 }
