@@ -143,3 +143,47 @@ func TestTenants_MessagesDuringAMigration(t *testing.T) {
 		}
 	})
 }
+
+// TestTenants_OnePacketIsBounded: a tenant pauses only between packets.
+func TestTenants_OnePacketIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, _ := twoTenants(t)
+		var groups []string
+		for i := range 2001 {
+			groups = append(groups, fmt.Sprintf("$share/%d/wide", i))
+		}
+		if codes := acme.sub.Subscribe(mqtt.AtLeastOnce, groups...); slices.Index(codes, mqtt.QuotaExceeded) != 2000 {
+			t.Errorf("the last filters have got %v", codes[1999:])
+		}
+		scenario.Converge(x)
+		if code := acme.pub.Publish(packet.Publish{Topic: "wide", QoS: mqtt.AtLeastOnce}); code != mqtt.QuotaExceeded {
+			t.Errorf("a message for 2000 groups has got %v", code)
+		}
+	})
+}
+
+// TestTenants_RestAfterSlowCommits: a tenant that writes as fast as it can leaves a slow store idle most of the time.
+func TestTenants_RestAfterSlowCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, beta := twoTenantsOnDisks(t, time.Millisecond)
+		x.Node(1).LimitDisk(4 << 20)
+		var flood sync.WaitGroup
+		flood.Go(func() { overwriteRetained(acme.pub, "r/") })
+		var waited time.Duration
+		for range 20 {
+			scenario.Sleep(300 * time.Millisecond)
+			began := time.Now()
+			scenario.PublishEach(t, beta.pub, "m")
+			beta.sub.Take()
+			waited += time.Since(began)
+		}
+		if waited/20 > 200*time.Millisecond {
+			t.Errorf("the other tenant waits for %v on average", waited/20)
+		}
+		x.Node(1).LimitDisk(0)
+		flood.Wait()
+		if scenario.Sleep(time.Minute); x.Node(1).Tenants.Of("acme").CommitLoad() != 0 {
+			t.Error("the tenant stays charged")
+		}
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -21,6 +22,12 @@ import (
 // filterChunk is the number of topic filters that are handled without a pause. A packet may have
 // millions: a worker then handles them, and releases the client's lock now and then.
 const filterChunk = 1000
+
+// maxClusterFilters is the number of subscriptions that a tenant can make with one packet in a cluster. It pauses only between packets, and
+// the links and leases of all tenants wait while their records are written.
+const maxClusterFilters = 2000
+
+var errManyFilters = fmt.Errorf("in a cluster, a tenant's SUBSCRIBE may have %d topic filters; send several packets", maxClusterFilters)
 
 // yieldLock releases the client's lock for a moment. It reports whether the connection still has the
 // client. Called with the lock held.
@@ -236,7 +243,9 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 		var noRoom error
 		if !t.Code.IsError() { // those before it in the packet count too
 			sent := topic.Join(t.Subscription.ShareName, t.Subscription.Filter)
-			if noRoom = cl.MaySubscribe(sent); noRoom == nil {
+			if i >= maxClusterFilters && in.conn.srv.Registry.Coordinator != nil && in.conn.account() != nil {
+				noRoom = errManyFilters
+			} else if noRoom = cl.MaySubscribe(sent); noRoom == nil {
 				noRoom = in.conn.srv.mayUsePattern(in.conn.info.Key.Mountpoint, t.Subscription.Filter)
 			}
 			if noRoom != nil || in.conn.m.Full(sent) {

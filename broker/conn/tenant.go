@@ -176,7 +176,7 @@ const (
 
 // overcommitted reports whether the batches of an account, which may be nil, reach the limit with so many more bytes.
 func overcommitted(a *tenancy.Account, more int) bool {
-	return a != nil && a.Uncommitted.Load()+int64(more) >= maxUncommitted
+	return a != nil && a.CommitLoad()+int64(more) >= maxUncommitted
 }
 
 // whenCommitted calls publish when the batches of an account, which may be nil, have room. It is for publishers that have no
@@ -259,12 +259,16 @@ const (
 	fanoutShare   = 4
 )
 
-var errFanout = errors.New("conn: the message has more receivers on this node than a tenant may have, one for each 4 kB of memory_limit: " +
-	"use several topics or QoS 0, or raise memory_limit")
+// maxClusterGroups is the number of share groups for such a message in a cluster, where each can need its own copy on a link.
+const maxClusterGroups = 1000
+
+var errFanout = fmt.Errorf("conn: the message has more receivers on this node than a tenant may have, one for each 4 kB of memory_limit "+
+	"and %d share groups in a cluster: use several topics or QoS 0, or raise memory_limit", maxClusterGroups)
 
 // ExceedsFanout reports whether a QoS 1 or 2 message must be refused with errFanout.
 func (s *Server) ExceedsFanout(m *mqtt.Message, b *router.Batch) bool {
-	return s.Tenants.Of(m.Mountpoint) != nil && s.TooWide(m.Mountpoint, s.Router.Fanout(m, b))
+	return s.Tenants.Of(m.Mountpoint) != nil &&
+		(s.TooWide(m.Mountpoint, s.Router.Fanout(m, b)) || s.Registry.Coordinator != nil && s.Router.Groups(m, b) > maxClusterGroups)
 }
 
 // TooWide is router.Router.TooWide.

@@ -52,7 +52,7 @@ const (
 	// Subscription: created, or replaced if the session has its Filter and ShareName already
 	PutSubscription
 	DeleteSubscription // Subscription (Filter, ShareName)
-	Append             // Entry; ignored if the queue has its number already
+	Append             // Entry; ignored if the queue has its number already. A spool uses no number above 32 bits twice
 	Assign             // Entry.Number, Entry.PacketID: the message is in flight under this identifier
 	Release            // Entry.Number: PUBREC received; Entry.PacketID, 0 = unchanged
 	Complete           // Entry.Number: acknowledged or dropped
@@ -256,6 +256,9 @@ func (b *Batch) Size() (n int) {
 	return n
 }
 
+// MaxRewrite is the largest mqtt.Message.Size of an entry that a store may write again for an Assign.
+const MaxRewrite = 16 << 10
+
 // Sizes calls f with the part of Size of each series of changes in one mountpoint.
 func (b *Batch) Sizes(f func(mountpoint string, bytes int)) {
 	var last *mqtt.Message
@@ -278,6 +281,9 @@ func (b *Batch) Sizes(f func(mountpoint string, bytes int)) {
 			series, n = mountpoint, 0
 		}
 		n += opSize
+		if op.Kind == Assign && op.Entry.Delivery.QoS == mqtt.AtLeastOnce && op.Entry.Message != nil && op.Entry.Message.Size() <= MaxRewrite {
+			n += op.Entry.Message.Size()
+		}
 		if op.Session != nil {
 			n += len(op.Session.Username) // it has the grants and the ended subscriptions
 		}
@@ -289,7 +295,7 @@ func (b *Batch) Sizes(f func(mountpoint string, bytes int)) {
 			n += len(s.Name) + len(s.Filter)
 		}
 		if s := op.Subscription; s != nil {
-			n += 64 + len(s.Filter) + len(s.ShareName)
+			n += 64 + len(op.Key.ClientID) + len(s.Filter) + len(s.ShareName)
 			if s.Retained != nil {
 				n += len(s.Retained.After)
 			}

@@ -28,7 +28,8 @@ type space struct {
 	requested        atomic.Bool // the next sample includes the disk
 }
 
-// The disk is sampled after each sampleStep bytes passed to the store, and once per interval.
+// The disk is sampled after each sampleStep bytes passed to the store, and once per interval. While space is scarce it is
+// an eighth of that, because left is too low by up to writeFactor times as much.
 const sampleStep = 32 << 20
 
 // writeFactor is the number of bytes written for each byte passed to the store: to the log, and
@@ -57,7 +58,7 @@ func (w *Watch) Storing(n int) {
 	}
 	d := &w.space
 	total := d.storing.Add(int64(n))
-	if d.checkLow() || total-d.sampled.Load() > sampleStep {
+	if passed := total - d.sampled.Load(); d.checkLow() || passed > sampleStep || passed > sampleStep/8 && d.scarce.Load() {
 		d.requested.Store(true)
 		w.requestSample()
 	}

@@ -87,6 +87,8 @@ type Account struct {
 	Processors Semaphore
 	// Uncommitted is the memory of their batches that wait for the store, and of their records that wait for a link, in bytes.
 	Uncommitted atomic.Int64
+	// Surcharge is the cost of commits beyond their memory, in bytes. It pauses publishers too, but causes no refusal.
+	Surcharge atomic.Int64
 	// ParkedInput is the number of bytes that paused connections have read, but not processed.
 	ParkedInput atomic.Int64
 	// Working is the memory of the workers that handle packets of its clients, in bytes.

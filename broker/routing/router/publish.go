@@ -117,6 +117,12 @@ func (r *Router) Fanout(m *mqtt.Message, b *Batch) int {
 	return len(b.result.Plain) + len(b.result.Groups)
 }
 
+// Groups returns the number of share groups that m matches.
+func (r *Router) Groups(m *mqtt.Message, b *Batch) int {
+	r.match(m, b)
+	return len(b.result.Groups)
+}
+
 // Candidates returns the number of subscribers that routing m may have to look at: Fanout, but with all members of share groups.
 func (r *Router) Candidates(m *mqtt.Message, b *Batch) int {
 	r.match(m, b)

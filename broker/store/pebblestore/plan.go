@@ -138,7 +138,7 @@ func (p *plan) op(op *store.Op) error {
 	case store.PutSubscription, store.DeleteSubscription:
 		return p.subscription(s, op)
 	case store.Append:
-		return p.append(s, &op.Entry)
+		return p.append(s, op.Key, &op.Entry)
 	case store.Assign, store.Release:
 		return p.assign(s, op)
 	case store.Complete:
@@ -156,11 +156,23 @@ func (p *plan) op(op *store.Op) error {
 	return nil
 }
 
+// isScheduled reports whether a number is that of a new entry of a spool that is ordered by due time. The search for it would read
+// its neighbour, which may be large.
+func (p *plan) isScheduled(s *session, key mqtt.SessionKey, number uint64) bool {
+	if number>>32 == 0 || !s.tally.off || s.shares || !store.IsSpool(key) {
+		return false
+	}
+	_, planned := p.index[entryID{s.sid, number}]
+	return !planned
+}
+
 // append adds one message to a session's queue. It ignores a number that the queue already has.
-func (p *plan) append(s *session, e *store.Entry) error {
-	x, err := p.find(s, e.Number)
-	if err != nil {
-		return err
+func (p *plan) append(s *session, key mqtt.SessionKey, e *store.Entry) (err error) {
+	var x *entry
+	if !p.isScheduled(s, key, e.Number) {
+		if x, err = p.find(s, e.Number); err != nil {
+			return err
+		}
 	}
 	if x != nil && !x.gone {
 		return nil
@@ -172,7 +184,7 @@ func (p *plan) append(s *session, e *store.Entry) error {
 	}
 	was := x.disk
 	*x = entry{session: s, at: recordKey{s.sid, kindInline, e.Number}, item: *e, disk: was, fresh: true}
-	x.tracked = e.Delivery.QoS == mqtt.ExactlyOnce
+	x.tracked = e.Delivery.QoS == mqtt.ExactlyOnce || e.Message.Size() > store.MaxRewrite && !store.IsSpool(key) // see track
 	x.state = e.PacketID != 0 || e.Released
 	x.mid = p.refs.refer(&p.ids, e.Message)
 	if x.mid != 0 {

@@ -132,7 +132,7 @@ func (p *Peer) push(ch *channel, now time.Time, x *outgoing, b *store.Batch) str
 	if x.m.QoS == mqtt.ExactlyOnce && x.d.QoS == mqtt.AtLeastOnce && x.d.Persistent {
 		// b may store the packet identifier. After a crash the publisher's retransmission is then not routed again.
 		seq, v = ch.out.PushLogged(now, x, stream.QoS1, x.m.Size())
-	} else if x.d.QoS == mqtt.AtLeastOnce && ch.out.Overrun() && p.node.Registry.Tenants.Of(ch.mountpoint) != nil {
+	} else if x.d.QoS == mqtt.AtLeastOnce && p.node.Registry.Tenants.Of(ch.mountpoint) != nil && ch.overrun(x) {
 		seq, v = ch.out.PushLogged(now, x, stream.QoS1, x.m.Size()) // the ledger counts the handoff queue
 	} else {
 		seq, v = ch.out.Push(now, x, byte(x.d.QoS), x.m.Size())
@@ -147,6 +147,16 @@ func (p *Peer) push(ch *channel, now time.Time, x *outgoing, b *store.Batch) str
 		p.log(ch, classOf(x.d.QoS), seq, x, b)
 	}
 	return v
+}
+
+// maxUnloggedShared is about the number of deliveries outside the handoff queue from which those for a tenant's share groups go into it. One small
+// message can make many, and spill would commit them all at once.
+const maxUnloggedShared = 4096
+
+// overrun reports whether a tenant's delivery goes into the handoff queue at once. Called with the peer's lock held.
+func (ch *channel) overrun(x *outgoing) bool {
+	_, bytes, logged := ch.out.Backlog()
+	return ch.out.Overrun() || x.d.Share != nil && bytes-logged >= maxUnloggedShared*int64(x.m.Size())
 }
 
 // classOf returns the stream of messages of QoS 1 or 2.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/routing/router"
@@ -26,10 +27,11 @@ type Local struct {
 	table *table.Table
 
 	mu      sync.Mutex
-	counts  map[string]*counts  // by key of the route
-	groups  map[string]*groups  // by mountpoint
-	changed map[string]struct{} // keys of records that are out of date
-	subs    []subscription      // changes of persistent sessions, in order
+	counts  map[string]*counts         // by key of the route
+	groups  map[string]*groups         // by mountpoint
+	changed map[string]struct{}        // keys of records that are out of date
+	subs    []subscription             // changes of persistent sessions, in order
+	charges map[*tenancy.Account]int64 // what subs has added to Surcharge
 
 	removals map[string]*removals // by mountpoint
 }
@@ -88,6 +90,7 @@ func (o *Local) Subscribed(key mqtt.SessionKey, sub mqtt.Subscription, before, n
 		}
 		if present || !o.postpone(key.Mountpoint, x) {
 			o.subs = append(o.subs, subscription{x.key, sub, present})
+			o.charge(key.Mountpoint, len(x.key))
 		}
 	}
 	o.mu.Unlock()
@@ -95,6 +98,30 @@ func (o *Local) Subscribed(key mqtt.SessionKey, sub mqtt.Subscription, before, n
 		o.Changed(key)
 	}
 	o.node.WakeSoon()
+}
+
+// commitCost returns what a record of some bytes adds to tenancy.Account.Surcharge until it is stored. Each node commits it, and so do
+// their replicas.
+func commitCost(bytes int) int64 { return 1<<10 + 4*int64(bytes) }
+
+// payer returns the account for the commitCost of a mountpoint, or nil. A node that does not run commits no records, and shares the
+// account with the others of its machine.
+func payer(n *local.Node, mountpoint string) *tenancy.Account {
+	if a := n.Registry.Tenants.Of(mountpoint); a != nil && !n.Started().IsZero() && !n.Stopped() {
+		return a
+	}
+	return nil
+}
+
+// charge charges a record of subs to its tenant, if any. Called with the lock held.
+func (o *Local) charge(mountpoint string, bytes int) {
+	if a := payer(o.node, mountpoint); a != nil {
+		if o.charges == nil {
+			o.charges = map[*tenancy.Account]int64{}
+		}
+		a.Surcharge.Add(commitCost(bytes))
+		o.charges[a] += commitCost(bytes)
+	}
 }
 
 // Hold implements router.Announcer.
@@ -272,6 +299,8 @@ func (o *Local) take() func(time.Time) {
 			}
 		}
 	}
+	charges := o.charges
+	o.charges = nil
 	o.changed, o.subs = map[string]struct{}{}, nil // a cleared map would keep its size, and be slow to walk
 	o.mu.Unlock()
 	keys := slices.Sorted(maps.Keys(changed)) // neighbours share the beginning of their names on the link
@@ -284,6 +313,9 @@ func (o *Local) take() func(time.Time) {
 		routes[i] = c.routes(online)
 	}
 	return func(time.Time) {
+		for a, bytes := range charges {
+			o.table.AfterCommit(a.UntilCommitted(bytes))
+		}
 		for i, key := range keys {
 			o.write(table.LiveRoute, key, routes[i][0])
 			o.write(table.PersistentRoute, key, routes[i][1])

@@ -77,6 +77,11 @@ func (r *Retained) Write(change func() *mqtt.Message, at router.Stamp, stored fu
 	if stored != nil {
 		w.stored = append(w.stored, stored)
 	}
+	if a := payer(r.node, p.mountpoint); a != nil {
+		cost := commitCost(w.m.Size())
+		a.Surcharge.Add(cost)
+		w.stored = append(w.stored, a.UntilCommitted(cost))
+	}
 	r.pending[p] = w
 	r.mu.Unlock()
 	if r.node.Stopped() { // the loop has ended

@@ -106,6 +106,9 @@ func (w *worker) subscribe(msg *migration.Message) {
 	err := cmp.Or(owner.End(), r.End())
 	if err == nil {
 		rebase(rec, time.Since(time.UnixMilli(msg.Payload().Sent)))
+		if recordBytes(rec) > smallRecord {
+			w.awaitTenant()
+		}
 		err = w.beginArrival(rec, msg.Number)
 	}
 	if err != nil {

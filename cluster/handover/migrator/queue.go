@@ -162,9 +162,18 @@ func (w *worker) copyQueue(from membership.Node, q queueRequest) (last uint64, e
 	return last, err
 }
 
+// awaitTenant waits until the commits of the session's tenant have room, or the node stops.
+func (w *worker) awaitTenant() {
+	n := w.migrator.node
+	_ = n.InTenantTurn(n.Context, w.session.key.Mountpoint, func() {})
+}
+
 // storePage commits a page to the draft of the session.
 func (w *worker) storePage(p *transfer.Page) error {
 	key := w.session.key
+	if p.Entries.Size() > smallQueue {
+		w.awaitTenant()
+	}
 	if err := w.migrations.MayStore(key, p.Entries.Size()); err != nil {
 		return err
 	}

@@ -415,7 +415,7 @@ func (m *Migrator) awaitRoom(r *remainder, ended bool, groups map[mqtt.Share]boo
 			room = owner == nil || owner.HasRoom(mountpoint)
 		case len(groups) == 0:
 			room = true
-		default:
+		case m.groupsHaveRoom(mountpoint, groups): // which may be slow, and must not hold up other groups
 			done = m.sharing.Await(transfer.Lane{Mountpoint: mountpoint}, 1)
 			if m.groupsHaveRoom(mountpoint, groups) {
 				return done

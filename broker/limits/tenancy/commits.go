@@ -1,0 +1,36 @@
+package tenancy
+
+import "time"
+
+// The bytes of a commit tell little about its cost, which depends on the disk, on replicas and on other nodes. So a tenant that has
+// heavyCommits bytes in progress while the store is slow rests for restFactor times the time beyond slowCommit. Others get the store meanwhile.
+const (
+	heavyCommits = 2 << 20
+	slowCommit   = 100 * time.Millisecond
+	restFactor   = 4
+	maxRest      = 5 * time.Second
+)
+
+// CommitLoad returns the bytes by which the tenant's publishers are paused.
+func (a *Account) CommitLoad() int64 { return a.Uncommitted.Load() + a.Surcharge.Load() }
+
+// Rest is called at the end of a commit, while its bytes still count. It keeps them in Surcharge for some time, which is at least least.
+func (a *Account) Rest(bytes int64, began time.Time, least time.Duration) {
+	rest := least
+	if a.CommitLoad() >= heavyCommits {
+		rest = max(rest, min(restFactor*(time.Since(began)-slowCommit), maxRest))
+	}
+	if rest > 0 {
+		a.Surcharge.Add(bytes)
+		time.AfterFunc(rest, func() { a.Surcharge.Add(-bytes) })
+	}
+}
+
+// UntilCommitted returns the callback for a commit that begins now. It releases bytes that the caller has added to Surcharge.
+func (a *Account) UntilCommitted(bytes int64) (done func(error)) {
+	began := time.Now()
+	return func(error) {
+		a.Rest(bytes, began, 0)
+		a.Surcharge.Add(-bytes)
+	}
+}
