@@ -59,8 +59,9 @@ func TestWatch_LooksSooner(t *testing.T) {
 				t.Errorf("%s: %d looks, want %d", what, n, want)
 			}
 		}
-		expect("a little", 10, 0)
-		expect("too little may be left", 13, 1)
+		expect("a little", 3, 0)
+		expect("more, while space is scarce", 18, 1)
+		expect("too little may be left", 2, 1)
 		expect("that is known", 1, 0)
 		w.Stored(24 << 20)
 		w.Reserve(100 << 20)
