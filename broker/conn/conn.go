@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -314,7 +315,8 @@ func (c *Conn) close(now time.Time, err error) (first bool) {
 
 // detach tells the registry that the client has lost this connection. Only the first call counts.
 // Called without the lock. A session with many subscriptions may end with the connection; another
-// goroutine does that, so that the event loop is not blocked.
+// goroutine does that, so that the event loop is not blocked. A large will is stored again even if it has to wait, so then the end
+// itself waits for the tenant's commits.
 func (c *Conn) detach(now time.Time, withWill bool) {
 	cl := c.client.Load()
 	if cl == nil {
@@ -322,7 +324,16 @@ func (c *Conn) detach(now time.Time, withWill bool) {
 	}
 	cl.Lock()
 	many := cl.Attached(c) && cl.Session().SubscriptionCount() > filterChunk
+	large := withWill && cl.Attached(c) && cl.HasLargeWill()
 	cl.Unlock()
+	if a := c.account(); large && overcommitted(a, 0) {
+		c.spawn(func() {
+			_ = whenCommitted(context.Background(), a, a.Processors.Lock) // only the context could fail
+			defer a.Processors.Unlock()
+			c.srv.Registry.Detach(now, cl, c, true)
+		})
+		return
+	}
 	if !many {
 		c.srv.Registry.Detach(now, cl, c, withWill)
 		return

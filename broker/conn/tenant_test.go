@@ -443,3 +443,26 @@ func TestTenant_ParsedWillWaits(t *testing.T) {
 		}
 	})
 }
+
+func TestTenant_LargeWillWaitsForCommits(t *testing.T) {
+	for _, reconnects := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := withTenant(t, brokertest.Options{})
+			watcher, _ := b.Connect(packet.Connect{ClientID: "watcher", CleanStart: true})
+			watcher.Subscribe(0, "will")
+			c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true, Will: &packet.Will{Topic: "will", Payload: make([]byte, 2000)}})
+			began := time.Now()
+			b.Tenants.Of("acme").Rest(4<<20, began, time.Second)
+			c.Close()
+			if synctest.Wait(); reconnects {
+				b.Connect(packet.Connect{ClientID: "c", CleanStart: true})
+			}
+			if watcher.Take(); (time.Since(began) < time.Second) != reconnects {
+				t.Errorf("reconnects=%t: the will has come after %v", reconnects, time.Since(began))
+			}
+			if p, err := watcher.Receive(); err == nil {
+				t.Errorf("then came a %v", p.Type())
+			}
+		})
+	}
+}

@@ -60,6 +60,9 @@ func certBytes(c *hook.Client) int64 {
 	return int64(c.Through().CertBytes)
 }
 
+// HasLargeWill reports whether the client has a will of more than 1 kB. The caller holds the lock.
+func (c *Client) HasLargeWill() bool { return willBytes(c.will) > smallMessage }
+
 // willBytes returns the memory of a will, which may be nil.
 func willBytes(w *mqtt.Will) int64 {
 	if w == nil {

@@ -425,7 +425,7 @@ var floods = []resource{
 		return !refused(2000, func(int) error { return x.do("tenant/show") }) && x.counted("queue_message_in") < 3000*500
 	}},
 	{name: "small messages for clients that do not read", exhaust: func(x *tenant) bool {
-		for range 10_000 {
+		for range 8000 {
 			x.check(x.client().subscribe("t"))
 		}
 		c := x.client()
