@@ -274,3 +274,23 @@ func TestShare_BacklogWaitsForAWholePage(t *testing.T) {
 		expectInAnyOrder(t, other, count)
 	})
 }
+
+// TestShare_FencedBeforeTheMembersAreKnown: a node returns, and learns of the clean start before it has a link to the other member's node.
+func TestShare_FencedBeforeTheMembersAreKnown(t *testing.T) {
+	scenario.ThreeNodes(t, "restart", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		offlineMember(x, 3, "c")
+		scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(3)...)
+		scenario.Converge(x)
+		x.Node(3).Kill()
+		scenario.Sleep(15 * time.Second)
+		other, again := slowMember(x, 2, "other"), scenario.Persistent("c")
+		again.CleanStart = true
+		x.Node(1).Connect(again)
+		scenario.CutLink(x, 2, 3)
+		x.Node(3).Start()
+		scenario.Sleep(10 * time.Second)
+		x.Heal()
+		scenario.Sleep(10 * time.Second)
+		expectInAnyOrder(t, other, 3)
+	})
+}

@@ -26,6 +26,7 @@ const unpacedBytes = 16 << 10
 // Spec: MQTT 5.0 §4.8.2.
 type GroupBacklogs struct {
 	migrator *Migrator
+	early    bool // this node may not know the other members yet
 	bytes    map[groupKey]int
 	stored   map[groupKey]*remainder
 }
@@ -35,9 +36,10 @@ type groupKey struct {
 	share      mqtt.Share
 }
 
-// NewGroupBacklogs returns empty GroupBacklogs. The caller must call Release.
-func (m *Migrator) NewGroupBacklogs() *GroupBacklogs {
-	return &GroupBacklogs{m, map[groupKey]int{}, map[groupKey]*remainder{}}
+// NewGroupBacklogs returns empty GroupBacklogs. With early they take all messages, and wait for AwaitRoutes. The caller must
+// call Release.
+func (m *Migrator) NewGroupBacklogs(early bool) *GroupBacklogs {
+	return &GroupBacklogs{m, early, map[groupKey]int{}, map[groupKey]*remainder{}}
 }
 
 // Keep adds a message to b, and reports whether it has. It leaves the first ones of each group to the caller, and those for no group.
@@ -47,7 +49,7 @@ func (g *GroupBacklogs) Keep(msg *mqtt.Message, d mqtt.Delivery, b *store.Batch)
 		return false
 	}
 	m, key := g.migrator, groupKey{msg.Mountpoint, *d.Share}
-	if g.bytes[key] < unpacedBytes {
+	if !g.early && g.bytes[key] < unpacedBytes {
 		g.bytes[key] += msg.Size()
 		return false
 	}
@@ -71,7 +73,9 @@ func (g *GroupBacklogs) Release() {
 	for _, r := range g.stored {
 		g.migrator.node.Go(func() {
 			g.migrator.saveSize(r)
-			g.migrator.keep(r)
+			if !g.early || g.migrator.AwaitRoutes() {
+				g.migrator.keep(r)
+			}
 		})
 	}
 }
@@ -95,7 +99,22 @@ func (m *Migrator) AwaitRoutes() bool {
 	case <-m.node.Context.Done():
 		return false
 	}
-	return m.table.Until(m.node.Context, func() bool { return m.members.Current() && !m.RoutesStale() }) == nil
+	return m.table.Until(m.node.Context, m.hasRoutes) == nil
+}
+
+// hasRoutes reports whether the router has the routes of all members that run. Called with the table's lock held.
+func (m *Migrator) hasRoutes() bool { return m.members.Current() && !m.RoutesStale() }
+
+// lacksRoutes reports whether AwaitRoutes would wait. Called without a lock.
+func (m *Migrator) lacksRoutes() bool {
+	select {
+	case <-m.Opened:
+	default:
+		return true
+	}
+	m.table.Lock()
+	defer m.table.Unlock()
+	return !m.hasRoutes()
 }
 
 // EndedBacklogs returns the number of remainders that only have messages for share groups to pass on.

@@ -192,7 +192,7 @@ func (w *worker) surrender(old table.Ownership) {
 	if m.node.Registry.Tenants.Of(w.session.key.Mountpoint) != nil && w.migrations.Extent(w.session.key).AllBytes > smallQueue {
 		defer m.copying.Await(w.session.lane(m.node.Self), largeQueues)()
 	}
-	after, groups := uint64(0), m.NewGroupBacklogs()
+	after, groups := uint64(0), m.NewGroupBacklogs(m.lacksRoutes())
 	defer groups.Release()
 	for {
 		upTo, ok := w.migrations.Stored(w.session.key, m.node.Context.Done())

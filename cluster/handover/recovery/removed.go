@@ -211,7 +211,7 @@ func (r *Recovery) Removed(p *peer.Peer) {
 		if p.Status().Waiting > 0 && !r.awaitGroups() {
 			return
 		}
-		backlogs := r.migrator.NewGroupBacklogs()
+		backlogs := r.migrator.NewGroupBacklogs(false)
 		defer backlogs.Release()
 		p.Remove(&last, func(m *mqtt.Message, to peer.Address, b *router.Batch) {
 			found.Reset()
