@@ -94,7 +94,7 @@ func TestWindow_ByNumber(t *testing.T) {
 			delete(flight, id)
 		}
 		if step%1000 == 999 { // a crash; what was not foreseen is in the store
-			old := w
+			old := window{list: w.list, head: w.head, live: w.live}
 			w = window{}
 			old.each(func(f *inflight) {
 				if f.id() != numberID(f.item.Number) {
