@@ -462,7 +462,7 @@ var floods = []resource{
 			x.check(err)
 			x.t.Cleanup(func() { _ = nc.Close() })
 			x.check(ws.WriteFrame(nc, ws.MaskFrame(ws.NewBinaryFrame(connect))))
-			_, err = ws.ReadFrame(nc)
+			_, err = ws.ReadHeader(nc)
 			x.check(err)
 		}
 		return x.counted("socket_open")-x.counted("socket_close") < 2000 // 64 kB each
