@@ -275,7 +275,7 @@ func TestShare_BacklogWaitsForAWholePage(t *testing.T) {
 	})
 }
 
-// TestShare_FencedBeforeTheMembersAreKnown: a node returns, and learns of the clean start before it has a link to the other member's node.
+// TestShare_FencedBeforeTheMembersAreKnown: a node returns, and learns of the clean start before any node can tell it of the other member.
 func TestShare_FencedBeforeTheMembersAreKnown(t *testing.T) {
 	scenario.ThreeNodes(t, "restart", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
 		offlineMember(x, 3, "c")
@@ -283,10 +283,13 @@ func TestShare_FencedBeforeTheMembersAreKnown(t *testing.T) {
 		scenario.Converge(x)
 		x.Node(3).Kill()
 		scenario.Sleep(15 * time.Second)
-		other, again := slowMember(x, 2, "other"), scenario.Persistent("c")
+		again := scenario.Persistent("c")
 		again.CleanStart = true
 		x.Node(1).Connect(again)
+		other, _ := x.Node(2).Connect(packet.Connect{ClientID: "other", CleanStart: true})
+		scenario.CutLink(x, 1, 2)
 		scenario.CutLink(x, 2, 3)
+		other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 		x.Node(3).Start()
 		scenario.Sleep(10 * time.Second)
 		x.Heal()
