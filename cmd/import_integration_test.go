@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
@@ -38,6 +39,7 @@ func persistentMosquitto(t *testing.T, more ...string) (port string, stop func()
 		if err := process.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
+		defer timetest.KillLater(process.Process)()
 		if err := process.Wait(); err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
@@ -33,6 +34,7 @@ func mosquittoBridge(t *testing.T) destination {
 			"bridge.tcp.far.restart_timeout=1", "bridge.tcp.far.max_inflight_messages=200", "bridge.tcp.far.topic.1=load/+ out 1"},
 		stop: func() {
 			_ = server.Process.Signal(syscall.SIGTERM) // it saves its sessions
+			defer timetest.KillLater(server.Process)()
 			_ = server.Wait()
 		},
 		start: func() { server = e2etest.StartMosquitto(t, port, conf...) },

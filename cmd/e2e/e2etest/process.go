@@ -223,11 +223,13 @@ func Background(t *testing.T, cmd *exec.Cmd, to io.Writer) {
 	t.Helper()
 	cmd.Stdout, cmd.Stderr = to, to
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.WaitDelay = time.Minute // for children that keep the output open
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM)
+		defer timetest.KillLater(cmd.Process)()
 		_ = cmd.Wait()
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -61,6 +62,7 @@ func (x *Cluster) Fail(n int, fault string) {
 		}
 		return
 	}
+	defer timetest.KillLater(d.Cmd.Process)()
 	if err := d.Cmd.Wait(); err != nil {
 		x.T.Errorf("%v\n%s", err, d.Log)
 	}

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
@@ -147,7 +148,7 @@ func (g *graphiteStack) startCarbon() {
 		g.t.Fatal(err)
 	}
 	g.carbon = cmd
-	g.t.Cleanup(func() { g.stopCarbon() })
+	g.t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }) // it has hung after SIGTERM
 	answers(g.t, g.line, g.log)
 }
 
@@ -155,6 +156,7 @@ func (g *graphiteStack) startCarbon() {
 func (g *graphiteStack) stopCarbon() {
 	if g.carbon.ProcessState == nil {
 		_ = g.carbon.Process.Signal(syscall.SIGTERM)
+		defer timetest.KillLater(g.carbon.Process)()
 		_ = g.carbon.Wait()
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 )
 
 // freePort returns a free port below those that the system assigns.
@@ -56,6 +58,7 @@ func newTrapd(t *testing.T, port int, lines ...string) *trapd {
 		if !ended {
 			ended = true
 			_ = cmd.Process.Signal(syscall.SIGTERM)
+			defer timetest.KillLater(cmd.Process)()
 			_ = cmd.Wait()
 		}
 	}

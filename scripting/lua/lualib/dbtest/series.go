@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 )
 
 // Address returns HOST:PORT.
@@ -27,6 +29,7 @@ func (s *Server) Shutdown(sig syscall.Signal) {
 	if err := s.cmd.Process.Signal(sig); err != nil {
 		s.t.Fatal(err)
 	}
+	defer timetest.KillLater(s.cmd.Process)()
 	<-s.waited
 	s.cmd = nil
 }
