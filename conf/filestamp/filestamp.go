@@ -6,16 +6,31 @@ import (
 	"slices"
 )
 
-// Stamp is the state of some files at one moment, with nil for each that was missing or inaccessible.
+// Stamp is the state of some files at one moment, with nil for each that was missing or unreadable. So a file also
+// changes when its permissions are repaired.
 type Stamp []fs.FileInfo
 
 // Of returns the Stamp of files. Take it before reading them, so that a change during the reading is noticed the next time.
 func Of(paths ...string) Stamp {
 	s := make(Stamp, len(paths))
 	for i, path := range paths {
-		s[i], _ = os.Stat(path) // the reading reports the error
+		s[i] = statReadable(path)
 	}
 	return s
+}
+
+// statReadable returns nil after an error, which the reading reports.
+func statReadable(path string) fs.FileInfo {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() { // opening a pipe could block
+		return info
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	_ = f.Close()
+	return info
 }
 
 // Equal reports whether Same is true of all files.

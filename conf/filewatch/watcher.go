@@ -104,13 +104,11 @@ func (w *Watcher) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case ev, ok := <-events:
+		case _, ok := <-events: // also chmod and chown, which can make a file readable
 			if !ok {
 				return
 			}
-			if ev.Op != fsnotify.Chmod {
-				schedule(debounce)
-			}
+			schedule(debounce)
 		case err, ok := <-failures:
 			if !ok {
 				return

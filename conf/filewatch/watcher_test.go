@@ -70,3 +70,23 @@ func TestNotify_FollowsLinks(t *testing.T) {
 		}
 	}
 }
+
+func TestNotify_Permissions(t *testing.T) {
+	path, checked := filepath.Join(t.TempDir(), "file"), make(chan struct{}, 100)
+	w, err := Notify(t.Context(), slog.New(slog.DiscardHandler), func() { checked <- struct{}{} })
+	if err := errors.Join(err, os.WriteFile(path, nil, 0)); err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	w.Follow([]string{path}, func(dir string, err error) { t.Errorf("%s: %v", dir, err) })
+	for _, mode := range []os.FileMode{0o400, 0o600} {
+		if err := os.Chmod(path, mode); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case <-checked:
+		case <-time.After(time.Minute):
+			t.Fatalf("%v was not noticed", mode)
+		}
+	}
+}
