@@ -21,6 +21,8 @@ func (e *Engine) stateLocked(s *Script) (v *version, status, problem string) {
 		if v != nil {
 			status = "old version"
 		}
+	} else if v != nil && v.unregistered {
+		problem = "it registers no hook, and is never called: see script check"
 	}
 	if v == nil && s.refusesAll.Load() && e.cfg.Load().OnError != "next" {
 		problem = "all deciding hooks refuse until it loads: " + problem

@@ -10,7 +10,7 @@ import (
 // TestRows: script show lists which versions are active and which are not. It does not wait for a
 // script that is being loaded.
 func TestRows(t *testing.T) {
-	r := start(t, map[string]string{"a.lua": "function auth_on_publish(p) return true end", "b.lua": "syntax error"})
+	r := start(t, map[string]string{"a.lua": "hooks = { auth_on_publish = function(p) return true end }", "b.lua": "syntax error"})
 	c := catalogue(t, r.metrics)
 	rows := func(at int64) map[string]metric.TableRow {
 		for _, table := range c.Snapshot(time.Unix(at, 0)).Tables {

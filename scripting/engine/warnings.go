@@ -66,10 +66,10 @@ func (p *luaProgram) warn(e *core, v *version, r runner) {
 		e.deps.Log.Warn("the script mentions hooks without functions: they are never called", "script", v.name, "hooks", strings.Join(unset, " "),
 			"remedy", "define the functions before the table hooks, and check the spelling of their names")
 	}
-	if name := in.misplacedGlobal(); name != "" {
+	if name := in.misplacedHook(p.main); name != "" {
 		v.unregistered = len(hookNames(v)) == 0
-		e.deps.Log.Warn("the script has no hooks: it is never called", "script", v.name, "global", name,
-			"remedy", "set the global table hooks, such as hooks = { auth_on_publish = auth_on_publish }; see lunemq-lua(7)")
+		e.deps.Log.Warn("the script has no hooks: it is never called", "script", v.name, "found", name,
+			"remedy", "set the global table hooks, without local, such as hooks = { auth_on_publish = auth_on_publish }; see lunemq-lua(7)")
 	}
 }
 
@@ -152,14 +152,19 @@ func (p *luaProgram) usesObfuscatedPassword(cfg *Config) bool {
 	return true
 }
 
-// misplacedGlobal returns a global that should probably be in the table hooks, if that table is missing. It
+// misplacedHook returns a global or a key that should probably be in the global table hooks, if that table is missing. It
 // returns "" otherwise: modules of other scripts need no hooks.
-func (ls *luaState) misplacedGlobal() string {
+func (ls *luaState) misplacedHook(p *sandbox.Program) string {
 	if ls.state.Global("hooks") != lua.LNil {
 		return ""
 	}
 	for _, name := range append(slices.Sorted(maps.Keys(slotsByName)), onStart, onStop, "hook", "Hooks") {
 		if ls.state.Global(name) != lua.LNil {
+			return name
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(slotsByName)) {
+		if p.Names(name) { // in a table that is local or returned
 			return name
 		}
 	}

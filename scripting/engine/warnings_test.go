@@ -13,11 +13,18 @@ func TestWarning_Stray(t *testing.T) {
 	r := start(t, map[string]string{
 		"function.lua": `function auth_on_publish(m) return false end`,
 		"table.lua":    `hook = { auth_on_publish = function(m) return false end }`,
+		"local.lua":    `local hooks = { auth_on_publish = function(m) return false end }`,
 		"module.lua":   `function shared() end`,
 		"good.lua":     `function auth_on_publish(m) end hooks = { auth_on_publish = auth_on_publish }`,
 	})
-	r.logged("never called\" script=function.lua global=auth_on_publish", "never called\" script=table.lua global=hook")
-	if n := strings.Count(r.log.String(), "never called"); n != 2 {
+	r.logged("never called\" script=function.lua found=auth_on_publish", "never called\" script=table.lua found=hook",
+		"never called\" script=local.lua found=auth_on_publish")
+	for name, want := range map[string]bool{"local.lua": true, "module.lua": false, "good.lua": false} {
+		if _, _, problem := r.stateLocked(r.script(name)); (problem != "") != want {
+			t.Errorf("%s has the problem %q", name, problem)
+		}
+	}
+	if n := strings.Count(r.log.String(), "never called"); n != 3 {
 		t.Errorf("%d scripts have a warning:\n%s", n, r.log.String())
 	}
 }
