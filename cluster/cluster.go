@@ -133,7 +133,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	p.Router.Join(c.local, c.retained, n.LastID())
 	r := p.Registry
 	r.Coordinator, r.Elsewhere, r.Part, r.Publish = c.sessions, c.migrator.Elsewhere, c.part, c.wills.Publish
-	r.RemoteTakers = routes.NewTakers(n, c.calls).Ask
+	r.RemoteTakers = routes.NewTakers(n, c.calls, c.migrator.LacksRoutes).Ask
 	r.Lifecycle.Cluster = c.wills.Lifecycle()
 	r.Subscribe = func(x *registry.Client, sub mqtt.Subscription) {
 		p.Router.Subscribe(x.Key().Mountpoint, sub, x, x.Session().Persistent())

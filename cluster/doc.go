@@ -100,7 +100,8 @@
 //	a member's Line       is submitted ahead of the messages that count because of it (package migrator)
 //
 // A message for a share group names its group in every queue. It leaves a queue only with a member's acknowledgement, or
-// once it is in the next queue: that of another member, or a handoff queue. If it finds its session ended, that node gives
+// once it is in the next queue: that of another member, a handoff queue, or, if these are full, the backlog of the group
+// (registry.Registry.Postpone). If it finds its session ended, that node gives
 // it to the group again. The backlog of a session that has ended, and the handoff queue for a removed node, stay in the store
 // until they are empty, and the next incarnation continues with them. A member without a persistent session has such a
 // backlog from its first message on (session.State.GroupQueue).

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -295,5 +296,114 @@ func TestShare_FencedBeforeTheMembersAreKnown(t *testing.T) {
 		x.Heal()
 		scenario.Sleep(10 * time.Second)
 		expectInAnyOrder(t, other, 3)
+	})
+}
+
+// TestShare_NextMemberIsFull: the messages of a member that leaves wait until the only other member has room, whichever limit it has reached.
+func TestShare_NextMemberIsFull(t *testing.T) {
+	const count = 40
+	limits := map[string][]string{"messages": {"max_online_messages=50", "max_offline_messages=50"}, "bytes": {"max_queue_bytes=50KB"}}
+	for limit, set := range limits {
+		for _, event := range []string{"end", "unsubscribe", "disconnect", "end, other offline", "end, other offline, restart", "end, other migrates"} {
+			for node := 1; node <= 2; node++ {
+				scenario.ThreeNodes(t, fmt.Sprint(limit, ", ", event, ", node ", node), clustertest.Options{Set: set}, func(t *testing.T, x *clustertest.Nodes) {
+					member := func(node int, id, topic string) *brokertest.Client {
+						p := scenario.Persistent(id)
+						p.ReceiveMaximum = 1
+						c, _ := x.Node(node).Connect(p)
+						c.Subscribe(mqtt.AtLeastOnce, "$share/g/a", "filler/"+id)
+						pub := scenario.Publisher(x, node)
+						for i := range count {
+							pub.Publish(packet.Publish{Topic: topic, QoS: mqtt.AtLeastOnce, Payload: fmt.Appendf(nil, "%s %900d", id, i)})
+						}
+						return c
+					}
+					leaving, other := member(1, "c", "a"), member(node, "other", "filler/other")
+					offline := strings.Contains(event, "offline")
+					if offline {
+						other.Close()
+					}
+					scenario.Sleep(3 * time.Second)
+					want := 2*count - 1 // one is in flight
+					switch event {
+					case "unsubscribe":
+						leaving.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{"$share/g/a"}})
+					case "disconnect":
+						leaving.Close()
+					default:
+						endSession(x.Node(1), "c")
+						want++
+					}
+					scenario.Sleep(10 * time.Second)
+					if strings.Contains(event, "restart") {
+						x.Node(node).Kill()
+						x.Node(node).Start()
+						scenario.Sleep(30 * time.Second)
+					}
+					if offline {
+						other = scenario.Reconnect(t, x.Node(node), scenario.Persistent("other"))
+					}
+					if strings.Contains(event, "migrates") {
+						scenario.CutLink(x, node, 3-node) // so the previous node keeps forwarding
+						slow := scenario.Persistent("other")
+						slow.ReceiveMaximum = 1
+						other = scenario.Reconnect(t, x.Node(3), slow)
+						scenario.Sleep(3 * time.Second)
+						x.Heal()
+						scenario.Sleep(10 * time.Second)
+					}
+					got := scenario.ReceiveAll(t, other)
+					scenario.Sleep(5 * time.Second)
+					got = append(got, scenario.ReceiveAll(t, other)...)
+					if distinct := len(scenario.Distinct(got)); len(got) != want || distinct != want {
+						t.Errorf("got %d messages, %d different ones, want %d", len(got), distinct, want)
+					}
+				})
+			}
+		}
+	}
+}
+
+// TestShare_MemberEndsWithMoreThanTheHandoffQueueTakes: its messages in memory exceed cluster.spill_limit.
+func TestShare_MemberEndsWithMoreThanTheHandoffQueueTakes(t *testing.T) {
+	const count = 100
+	scenario.ThreeNodes(t, "1MB", clustertest.Options{Set: []string{"cluster.spill_limit=1MB"}}, func(t *testing.T, x *clustertest.Nodes) {
+		ending, pub := slowMember(x, 1, "ending"), scenario.Publisher(x, 1)
+		for range count {
+			pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 20_000)})
+		}
+		other := slowMember(x, 2, "other")
+		scenario.Sleep(2 * time.Second)
+		ending.Close()
+		scenario.Sleep(5 * time.Second)
+		if got := scenario.ReceiveAll(t, other); len(got) != count {
+			t.Errorf("got %d of %d", len(got), count)
+		}
+	})
+}
+
+// TestShare_BacklogDoesNotCirculate: while the members on all nodes are full, the messages of their group stay on one node.
+func TestShare_BacklogDoesNotCirculate(t *testing.T) {
+	scenario.ThreeNodes(t, "offline", clustertest.Options{Set: []string{"max_offline_messages=5"}}, func(t *testing.T, x *clustertest.Nodes) {
+		ending := slowMember(x, 1, "ending")
+		scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(30)...)
+		offlineMember(x, 2, "b")
+		offlineMember(x, 3, "c")
+		ending.Close()
+		totals := func() (forwarded, postponed int64) {
+			scenario.Sleep(10 * time.Second)
+			for n := 1; n <= 3; n++ {
+				forwarded += x.Node(n).Registry.Metrics.RouterMatchesRemote.Count()
+				postponed += x.Node(n).Registry.Postponed()
+			}
+			return forwarded, postponed
+		}
+		before, _ := totals()
+		if after, postponed := totals(); after != before || postponed != 20 {
+			t.Errorf("%d more were forwarded, and %d wait; want 0 and 20", after-before, postponed)
+		}
+		if got := scenario.ReceiveAll(t, slowMember(x, 1, "new")); len(got) != 30 {
+			t.Errorf("got %d of 30", len(got))
+		}
 	})
 }

@@ -239,7 +239,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		Redistribute: b.redistribute,
 		Members:      b.members,
 	})
-	b.Server.Registry = b.Registry
+	b.Server.Registry, b.Router.Postpone = b.Registry, b.Registry.Postpone
 	b.Server.ChargeTo(b.Ledger)
 	if p.Shared != nil && p.Shared.Clustered() {
 		b.Server.Admission = conn.NewAdmission()
@@ -264,9 +264,9 @@ func (b *Broker) Open() (ready []string, err error) {
 }
 
 // redistribute implements registry.Deps.
-func (b *Broker) redistribute(now time.Time, from *registry.Client, permanent bool, items []mqtt.Queued,
+func (b *Broker) redistribute(now time.Time, from *registry.Client, postpone router.Postpone, items []mqtt.Queued,
 	sb *store.Batch) (left []mqtt.Queued, flush func()) {
-	left, dirty := b.Router.Redistribute(now, from.Key().Mountpoint, from, permanent, items, sb)
+	left, dirty := b.Router.Redistribute(now, from.Key().Mountpoint, from, postpone, items, sb)
 	return left, func() {
 		for _, s := range dirty {
 			s.Flush(now)

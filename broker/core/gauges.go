@@ -124,7 +124,7 @@ func (b *Broker) gauges() (*metric.Gauges, func() []metric.SlowSubscriberRow) {
 		RetainMessages:          func() int64 { return int64(b.Router.Retained().Len()) },
 		RetainMemory:            b.Router.Retained().Bytes,
 		DeliveriesQueued: func() int64 {
-			return count().queued + b.Failovers.sum(func(b *Broker) int64 { return b.fromCluster(Cluster.Waiting) })
+			return count().queued + b.Failovers.sum(func(b *Broker) int64 { return b.Registry.Postponed() + b.fromCluster(Cluster.Waiting) })
 		},
 		ClusterMembers:       func() int64 { return b.fromCluster(Cluster.Members) },
 		ClusterHash:          func() int64 { return b.fromCluster(Cluster.Hash) },

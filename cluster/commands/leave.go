@@ -339,7 +339,7 @@ func (c *Commands) unfinished() string {
 		return fmt.Sprintf("%d client events are not published yet", n)
 	}
 	if n := c.Node.Registry.EndedBacklogs() + c.Migrator.EndedBacklogs(); n > 0 {
-		return fmt.Sprintf("%d sessions that have ended are still passing messages to their share groups; disconnect members that have stopped taking them", n)
+		return fmt.Sprintf("%d backlogs are still being passed to their share groups; disconnect members that have stopped taking them", n)
 	}
 	if c.Recovery.RemovalPending() {
 		return "the messages that were queued for a removed node are still being passed on"

@@ -17,6 +17,10 @@ type Queue interface {
 	// Full returns the limit that a QoS 1 or 2 delivery would exceed, or DropNone. So many other sessions of its
 	// mountpoint get m, too. It does not keep m.
 	Full(m *mqtt.Message, d mqtt.Delivery, others int) mqtt.DropReason
+	// HasMessages reports whether any message is queued or in flight.
+	HasMessages() bool
+	// Payer returns the principal that is charged for them.
+	Payer() mqtt.Principal
 	// DeliverAdmitted is Deliver for a message that Full has found room for, even if that is gone meanwhile.
 	DeliverAdmitted(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (flush bool)
 }

@@ -263,10 +263,7 @@ func (r *Router) forwardShared(now time.Time, m *mqtt.Message, g *subtrie.Group[
 	if to.Options.Flags&subtrie.Remote != 0 {
 		d.SubscriptionID = hops + 1
 	}
-	// It may come back, and the acknowledgements of its hops would then wait for each other.
-	if node, is := to.Subscriber.(HandoffSubscriber); is && q.passedOn && d.QoS > mqtt.AtMostOnce && node.HasRoom(m.Mountpoint) {
-		r.metrics.RouterMatchesRemote.Inc(1)
-		node.DeliverViaHandoff(now, m, d, &b.Store)
+	if q.passedOn && m.QoS > mqtt.AtMostOnce && r.receivePassedOn(now, q, g, to, d, hops%(1<<hopBits), b) {
 		return 1
 	}
 	b.matched = matched{} // it is that of another message, see tooWide

@@ -8,7 +8,6 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/subtrie"
-	"github.com/lunemq/lunemq/broker/store"
 )
 
 // Policy is shared_subscription_policy. It selects the member of a share group that gets a message.
@@ -274,71 +273,6 @@ func (b *Batch) policyOr(r *Router) Policy {
 		return *b.policy
 	}
 	return r.Policy()
-}
-
-// visitsPerMessage is the average number of members that Redistribute considers for a message.
-const visitsPerMessage = 32
-
-// Redistribute delivers undelivered messages of one member of a share group to other members, in order. b
-// is the commit that removes them from it. Unless the member has left permanently, only online members get
-// messages. It returns the messages that remain, and the subscribers to flush after b is submitted.
-//
-// Spec: MQTT 5.0 §4.8.2.
-func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber, permanently bool,
-	items []mqtt.Queued, b *store.Batch) (left []mqtt.Queued, flush []Subscriber) {
-	type choice struct {
-		to   subtrie.Match[Subscriber]
-		rank rank
-		left int
-	}
-	choices := map[mqtt.Share]*choice{}
-	for _, it := range items {
-		g, found := subtrie.Of(r.subs).Group(mountpoint, *it.Delivery.Share)
-		q := search{policy: r.Policy(), m: it.Message, not: from, passedOn: true}
-		var to subtrie.Match[Subscriber]
-		var owner keyOwner
-		if s := r.Strategy(it.Delivery.Share.Name); found && s != RoundRobin {
-			owner = r.byKey(it.Message, &g, keySearch{strategy: s, not: from})
-		}
-		if owner.standing == taking || owner.standing == disconnected {
-			to, found = owner.to, permanently || owner.standing == taking
-		} else if c := choices[*it.Delivery.Share]; found && c != nil && c.left > 0 && r.rank(&q, &g, c.to, noMember) >= c.rank {
-			to, c.left = c.to, c.left-1
-		} else if found {
-			var top rank
-			if to, top = r.choose(q, &g); top <= wouldDrop && permanently && q.policy == LocalOnly {
-				q.policy = PreferLocal
-				to, top = r.choose(q, &g)
-			}
-			found = top != noMember
-			// Unless a member is idle, a choice visits all. In a large group it then holds for several messages.
-			if found && top < idle && g.Members.Len() >= visitsPerMessage {
-				choices[*it.Delivery.Share] = &choice{to, top, g.Members.Len() / visitsPerMessage}
-			}
-		}
-		if found {
-			to = r.permittedMember(it.Message, &g, to, from, firstHop(r.Policy()))
-			s, restricted := to.Subscriber.(Restricted)
-			found = !r.filtered.Load() || !restricted || s.MayReceive(it.Message.Topic)
-		}
-		node, remote := to.Subscriber.(HandoffSubscriber)
-		if found && !permanently { // the message is safe where it is
-			found = (owner.standing == taking || r.rank(&q, &g, to, offline) > full) && (!remote || node.HasRoom(mountpoint))
-		}
-		if !found {
-			left = append(left, it)
-			continue
-		}
-		d := r.shared(it.Message, &g, to)
-		if remote && d.QoS > mqtt.AtMostOnce { // no publisher would send it again
-			r.metrics.RouterMatchesRemote.Inc(1)
-			d.SubscriptionID = passedOnFlag
-			node.DeliverViaHandoff(now, it.Message, d, b)
-		} else if _, dirty := to.Subscriber.Deliver(now, packet.Single(it.Message), d, mqtt.Offline, b); dirty {
-			flush = append(flush, to.Subscriber)
-		}
-	}
-	return left, flush
 }
 
 // Waiting calls f for the offline members of a group, whose queued messages an online member can

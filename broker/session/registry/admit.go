@@ -77,6 +77,24 @@ func (c *Client) admit(now time.Time, size int, d *mqtt.Delivery) (admitted bool
 	return true, mqtt.DropNone
 }
 
+// HasMessages implements router.Queue.
+func (c *Client) HasMessages() bool {
+	c.Lock()
+	defer c.Unlock()
+	return c.hasMessages()
+}
+
+func (c *Client) hasMessages() bool {
+	return !c.dead && (c.arriving() || c.queued()+c.st.Inflight() > 0)
+}
+
+// Payer implements router.Queue.
+func (c *Client) Payer() mqtt.Principal {
+	c.Lock()
+	defer c.Unlock()
+	return c.payer
+}
+
 // full returns the quota or the limit of the queue that a QoS 1 or 2 message exceeds. If there is none, it reserves
 // the room on request.
 func (c *Client) full(size int, d mqtt.Delivery, reserve bool) mqtt.DropReason {

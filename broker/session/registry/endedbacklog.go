@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -23,10 +24,14 @@ type endedBacklog struct {
 	Session mqtt.SessionKey
 	Backlog session.Backlog
 	Bytes   int64 // at most
+	OfGroup bool  `json:",omitempty"` // it is a segment of groupBacklogs
 
 	name    string         // of the record
 	payer   mqtt.Principal // zero after a restart
 	awaited *mqtt.Share    // the group that had no room for the next page; may be nil
+	length  int            // limits the next page to about what has last found room; 0 = no limit
+
+	memory, disk *ledger.Hold
 }
 
 // endedBytes is about the memory of an endedBacklog with its goroutine.
@@ -41,11 +46,18 @@ func (x *endedBacklog) trim(page []mqtt.Queued, b *store.Batch) {
 	if len(page) > 0 {
 		through := page[len(page)-1].Number
 		x.Backlog.Advance(through)
-		for _, it := range page {
-			x.Bytes = max(0, x.Bytes-int64(it.Message.Size()))
-		}
+		x.Bytes = x.bytesWithout(page)
 		b.Add(store.Op{Kind: store.Trim, Key: x.queue(), Entry: store.Entry{Queued: mqtt.Queued{Number: through}}})
 	}
+}
+
+// bytesWithout returns the size of the backlog without a page.
+func (x *endedBacklog) bytesWithout(page []mqtt.Queued) int64 {
+	n := x.Bytes
+	for _, it := range page {
+		n -= int64(it.Message.Size())
+	}
+	return max(0, n)
 }
 
 // keepEnded changes b, which deletes a session and passes on the first page of its backlog, so that it keeps the rest.
@@ -95,19 +107,26 @@ func (r *Registry) resumeEnded() {
 	})
 }
 
+// chargeEnded charges the ledger for a backlog, unless that is done.
+func (r *Registry) chargeEnded(x *endedBacklog) {
+	if x.memory == nil {
+		payer := ledger.Payer(x.Session.Mountpoint, x.payer)
+		x.memory, x.disk = r.pools.sessions.Hold(payer), r.pools.queues.Hold(payer)
+		x.memory.Charge(endedBytes)
+		x.disk.Charge(x.Bytes)
+	}
+}
+
 // passOnEnded drops or redistributes the messages of a backlog, and deletes it. It calls count with the length of each page. It
 // returns false if the next incarnation has to continue instead. No page is in memory while it waits for a share group.
 func (r *Registry) passOnEnded(x *endedBacklog, count func(messages int)) bool {
 	c := r.Migrations().Former(x.Session, nil) // not the client itself: its next session may be a member
-	payer := ledger.Payer(x.Session.Mountpoint, x.payer)
-	memory, disk := r.pools.sessions.Hold(payer), r.pools.queues.Hold(payer)
-	defer memory.Close()
-	defer disk.Close()
-	memory.Charge(endedBytes)
-	disk.Charge(x.Bytes)
+	r.chargeEnded(x)
+	defer x.memory.Close()
+	defer x.disk.Close()
 	var polls retry.Backoff
 	for !r.isClosed() {
-		n, err := r.passEndedPage(c, x, disk)
+		n, err := r.passEndedPage(c, x)
 		count(n)
 		switch {
 		case err != nil:
@@ -126,23 +145,31 @@ func (r *Registry) passOnEnded(x *endedBacklog, count func(messages int)) bool {
 	return false
 }
 
-// passEndedPage handles the next page for passOnEnded and returns its length, or sets x.awaited.
-func (r *Registry) passEndedPage(c *Client, x *endedBacklog, disk *ledger.Hold) (int, error) {
+// passEndedPage handles the next page for passOnEnded and returns how many messages have left, or sets x.awaited.
+func (r *Registry) passEndedPage(c *Client, x *endedBacklog) (int, error) {
+	full := func(share *mqtt.Share) bool { return r.groupIsFull(x.Session.Mountpoint, *share) }
+	if x.awaited != nil && full(x.awaited) { // which may be slow, and must not hold up other groups
+		return 0, r.Store.Refuses(false)
+	}
 	if a := r.Tenants.Of(x.Session.Mountpoint); a != nil {
 		a.Ending.Lock()
 		defer a.Ending.Unlock()
 	}
-	full := func(share *mqtt.Share) bool { return r.Migrations().GroupIsFull(x.Session.Mountpoint, *share) }
 	if r.isClosed() {
 		return 0, context.Canceled
 	}
-	if err := r.Store.Refuses(false); err != nil || x.awaited != nil && full(x.awaited) {
+	if err := r.Store.Refuses(false); err != nil {
 		return 0, err
 	}
 	x.awaited = nil
-	page, err := r.firstPage(x.queue(), x.Backlog)
+	next := x.Backlog
+	next.Messages = cmp.Or(x.length, next.Messages)
+	page, err := r.firstPage(x.queue(), next)
 	if err != nil || page == nil {
 		return 0, err
+	}
+	if x.OfGroup {
+		page = ofFirstGroup(page)
 	}
 	var f followUp
 	f.sort(page)
@@ -158,14 +185,40 @@ func (r *Registry) passEndedPage(c *Client, x *endedBacklog, disk *ledger.Hold) 
 	for _, it := range f.dropped {
 		r.Dropped(c.key, it.Message, mqtt.DropSessionEnded)
 	}
+	return r.commitEndedPage(c, x, page, f.moved)
+}
+
+// commitEndedPage redistributes the shared messages of a page, and removes the page. The backlog of a group keeps the messages that
+// find no room. That of a session moves them there, so that one group does not hold up the others for long.
+func (r *Registry) commitEndedPage(c *Client, x *endedBacklog, page, shared []mqtt.Queued) (int, error) {
+	n, postpone := len(page), r.Postpone
+	if x.OfGroup {
+		postpone = func(mqtt.Queued, mqtt.Principal, *store.Batch) bool { n--; return true }
+	}
 	var b store.Batch
+	x.disk.Release(x.disk.Size() - x.bytesWithout(page)) // first, so that the other members have the room
+	flush := r.handOverOrDrop(time.Now(), c, postpone, shared, mqtt.DropSessionEnded, &b)
+	x.trim(page[:n], &b)
+	x.disk.Charge(x.Bytes - x.disk.Size())
+	if x.OfGroup {
+		x.length = 2*n + 1
+	}
+	if n == 0 {
+		x.awaited = page[0].Delivery.Share
+	} else if len(x.Backlog.Gone) == 0 { // else the record may be large
+		x.save(&b) // for the charge after a restart
+	}
 	done := make(chan error, 1)
-	x.trim(page, &b)
-	disk.Release(disk.Size() - x.Bytes) // first, so that the other members have the room
-	flush := r.HandOver(time.Now(), c, true, f.moved, &b)
 	r.commit(&b, func(err error) { done <- err })
 	flush()
-	return len(page), <-done
+	return n, <-done
+}
+
+// groupIsFull reports whether the next page of a backlog should wait, because the connected members of a share group, or the
+// handoff queues for their nodes, have no room. It may wait for other nodes.
+func (r *Registry) groupIsFull(mountpoint string, group mqtt.Share) bool {
+	connected, ready := r.allTakers(mountpoint, group, true)
+	return connected && !ready
 }
 
 // EndedBacklogs returns the number of stored queues that have messages for share groups and belong to no persistent session.

@@ -129,20 +129,21 @@ func (v Migrations) FillGap(key mqtt.SessionKey, entries []store.Entry, rest *se
 	return nil
 }
 
-// GroupIsFull reports whether the next page for PassOnShared should wait, because the connected members of a share group, or the
-// handoff queues for their nodes, have no room. It may wait for other nodes. Called without a lock.
-func (v Migrations) GroupIsFull(mountpoint string, group mqtt.Share) bool {
-	connected, ready := v.r.allTakers(mountpoint, group, true)
-	return connected && !ready
-}
-
-// PassOnShared gives messages for share groups to other members, in the commit of b. They were queued for a session that has
-// ended on another node. The caller calls flush once b is submitted.
+// PassOnShared returns messages to their share groups, in the commit of b. They were queued for a session that has ended on another
+// node. The members get them as fast as they take them, so the caller need not wait for room. It calls flush once b is submitted.
 //
 // Spec: MQTT 5.0 §4.8.2.
 func (v Migrations) PassOnShared(now time.Time, key mqtt.SessionKey, items []mqtt.Queued, b *store.Batch) (flush func()) {
 	v.r.Metrics.DeliveriesTakenOver.Inc(int64(len(items)))
-	return v.r.HandOver(now, v.Former(key, nil), true, items, b)
+	var rest []mqtt.Queued
+	for _, it := range items {
+		if it.Delivery.QoS == mqtt.AtMostOnce {
+			rest = append(rest, it)
+		} else { // it only changes its place on the disk
+			v.r.addToBacklog(it, mqtt.Principal{}, b)
+		}
+	}
+	return v.r.HandOver(now, v.Former(key, nil), true, rest, b)
 }
 
 // setGap is session.State.SetGap with the metrics. Called with the lock held.

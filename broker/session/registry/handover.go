@@ -10,8 +10,8 @@ import (
 
 // HandOver redistributes messages of share groups that c will not deliver. b removes them from c and is not
 // submitted yet. Messages that no other member takes return to their place in the queue of c. If permanently is
-// set or the session has ended meanwhile, offline members take them, too, and the rest is dropped. The caller calls flush
-// once b is submitted. Called without any lock.
+// set or the session has ended meanwhile, offline members take them, too, and the rest waits for room (Postpone) or is dropped.
+// The caller calls flush once b is submitted. Called without any lock.
 //
 // Spec: MQTT 5.0 §4.8.2.
 func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []mqtt.Queued, b *store.Batch) (flush func()) {
@@ -22,7 +22,7 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 		return r.HandOverOrDrop(now, c, items, mqtt.DropSessionEnded, b)
 	}
 	b.Admitted = true // b would not be retried
-	left, others := r.redistribute(now, c, false, items, b)
+	left, others := r.redistribute(now, c, nil, items, b)
 	var orphans []mqtt.Queued
 	for _, it := range c.giveBack(left, b) {
 		if it.Delivery.QoS == mqtt.AtMostOnce {
@@ -43,8 +43,13 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 
 // HandOverOrDrop is a permanent HandOver, with the reason for the messages that no other member takes.
 func (r *Registry) HandOverOrDrop(now time.Time, c *Client, items []mqtt.Queued, why mqtt.DropReason, b *store.Batch) (flush func()) {
+	return r.handOverOrDrop(now, c, r.Postpone, items, why, b)
+}
+
+func (r *Registry) handOverOrDrop(now time.Time, c *Client, postpone postponeFunc, items []mqtt.Queued,
+	why mqtt.DropReason, b *store.Batch) (flush func()) {
 	b.Admitted = true // b would not be retried
-	left, flush := r.redistribute(now, c, true, items, b)
+	left, flush := r.redistribute(now, c, postpone, items, b)
 	for _, it := range left {
 		r.Dropped(c.key, it.Message, why)
 	}
@@ -53,12 +58,13 @@ func (r *Registry) HandOverOrDrop(now time.Time, c *Client, items []mqtt.Queued,
 
 // redistribute calls Deps.Redistribute, for one session of a tenant at a time. A single message does not wait, because it may be
 // part of such a call (deliverEnded).
-func (r *Registry) redistribute(now time.Time, c *Client, permanently bool, items []mqtt.Queued, b *store.Batch) (left []mqtt.Queued, flush func()) {
+func (r *Registry) redistribute(now time.Time, c *Client, postpone postponeFunc, items []mqtt.Queued,
+	b *store.Batch) (left []mqtt.Queued, flush func()) {
 	if a := r.Tenants.Of(c.key.Mountpoint); a != nil && len(items) > 1 {
 		a.Redistributing.Lock()
 		defer a.Redistributing.Unlock()
 	}
-	return r.Redistribute(now, c, permanently, items, b)
+	return r.Redistribute(now, c, postpone, items, b)
 }
 
 // A message that many share groups have is stored once, but each of them writes its own copy when it passes the message on. So callers of

@@ -416,6 +416,10 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 		if !is {
 			return
 		}
+		if c.postponeIfFull(m, d, b) {
+			v.r.Metrics.DeliveriesMade.Inc(1)
+			return
+		}
 		if late != nil {
 			if why := c.admitLate(now, m, d); why == mqtt.DropNone {
 				late()

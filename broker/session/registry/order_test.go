@@ -85,8 +85,8 @@ func TestHandOver_SessionEndsMeanwhile(t *testing.T) {
 	defer r.Close()
 	c, _, _ := attach(r, e, time.Hour, nil)
 	taken := 0
-	r.Redistribute = func(now time.Time, _ *Client, permanently bool, items []mqtt.Queued, _ *store.Batch) ([]mqtt.Queued, func()) {
-		if permanently {
+	r.Redistribute = func(now time.Time, _ *Client, postpone postponeFunc, items []mqtt.Queued, _ *store.Batch) ([]mqtt.Queued, func()) {
+		if postpone != nil {
 			taken += len(items)
 			return nil, func() {}
 		}

@@ -54,9 +54,8 @@ type Deps struct {
 	Publish func(now time.Time, info *hook.Client, w *mqtt.Will, b *store.Batch) (flush func())
 	// Redistribute gives messages of share groups that from will not deliver to other members, in order,
 	// and adds to b what must be stored. It returns the messages that no member takes. The caller calls
-	// flush once b is submitted. Unless permanently is set, only connected members get messages. Called
-	// without any lock.
-	Redistribute func(now time.Time, from *Client, permanently bool, items []mqtt.Queued,
+	// flush once b is submitted. For postpone, see router.Router.Redistribute. Called without any lock.
+	Redistribute func(now time.Time, from *Client, postpone postponeFunc, items []mqtt.Queued,
 		b *store.Batch) (left []mqtt.Queued, flush func())
 	// Members returns the clients of this node that are members of a share group. Called without any lock; nil = none.
 	Members func(mountpoint string, share mqtt.Share) []*Client
@@ -105,6 +104,7 @@ type Registry struct {
 	// abandoned is set once Detach must do nothing, see Abandon.
 	abandoned atomic.Bool
 	passes    passes
+	backlogs  groupBacklogs
 	ended     sync.Map      // of struct{}, by the name of each endedBacklog that is being passed on
 	closed    chan struct{} // closed by Close
 	close     sync.Once

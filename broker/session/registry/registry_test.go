@@ -69,7 +69,7 @@ func newTest() (*Registry, *events) {
 		Publish: func(_ time.Time, _ *hook.Client, w *mqtt.Will, _ *store.Batch) func() {
 			return func() { e.add("will " + w.Message.Topic) }
 		},
-		Redistribute: func(_ time.Time, _ *Client, _ bool, items []mqtt.Queued, _ *store.Batch) ([]mqtt.Queued, func()) {
+		Redistribute: func(_ time.Time, _ *Client, _ postponeFunc, items []mqtt.Queued, _ *store.Batch) ([]mqtt.Queued, func()) {
 			return items, func() {}
 		}})
 	return r, e

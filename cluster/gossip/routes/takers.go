@@ -16,8 +16,9 @@ import (
 
 // Takers asks other nodes whether the members of a share group have room. Safe for concurrent use.
 type Takers struct {
-	node  *local.Node
-	calls *call.Calls
+	node        *local.Node
+	calls       *call.Calls
+	lacksRoutes func() bool
 }
 
 // takersRequest and takersAnswer are the arguments and results of registry.Registry.Takers.
@@ -34,15 +35,23 @@ type (
 	}
 )
 
-// NewTakers returns Takers that handle call.Takers.
-func NewTakers(n *local.Node, calls *call.Calls) *Takers {
-	t := &Takers{n, calls}
+// NewTakers returns Takers that handle call.Takers. lacksRoutes reports whether a node that runs may have members of which
+// this one does not know yet.
+func NewTakers(n *local.Node, calls *call.Calls, lacksRoutes func() bool) *Takers {
+	t := &Takers{n, calls, lacksRoutes}
 	calls.Handle(call.Takers, t.serve)
 	return t
 }
 
 // Ask is registry.Deps.RemoteTakers.
 func (t *Takers) Ask(mountpoint string, share mqtt.Share, permanently bool) (connected, ready bool) {
+	if permanently && t.lacksRoutes() {
+		known := false
+		t.node.Router.Members(mountpoint, share, func(router.Subscriber) { known = true })
+		if !known { // the messages would be dropped
+			return true, false
+		}
+	}
 	if t.node.Router.Policy() == router.LocalOnly {
 		if here, _ := t.node.Registry.Takers(mountpoint, share, permanently); here || !permanently {
 			return false, false

@@ -47,7 +47,6 @@ type Migrator struct {
 	transfers  *transfer.Transfers
 	copying    transfer.Turns // of large queues
 	forwarding transfer.Turns // of a tenant's remainders
-	sharing    transfer.Turns // see awaitRoom
 	memory     *ledger.Pool   // see HoldMemory
 	recording  *ledger.Pool   // of session.recorded
 	departures fair.Gate      // see reservation

@@ -10,9 +10,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
-	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
-	"github.com/lunemq/lunemq/cluster/forward/peer"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/handover/migration"
 	"github.com/lunemq/lunemq/cluster/handover/transfer"
@@ -308,24 +306,14 @@ func (m *Migrator) forward(r *remainder) error {
 		if ended && !m.node.Sleep(m.node.Context, local.Patience) {
 			return m.node.Context.Err()
 		}
-		if ended && r.restored && !m.AwaitRoutes() {
-			return m.node.Context.Err()
-		}
 		if mountpoint := format.ParseSession(r.Client).Mountpoint; m.node.Registry.Tenants.Of(mountpoint) != nil {
 			lane := transfer.Lane{Node: m.node.Self, Mountpoint: mountpoint}
-			if ended { // it may wait long for a share group
+			if ended { // it must not wait behind those that wait for a link
 				lane.Node = 0
 			}
 			defer m.forwarding.Await(lane, largeQueues)()
 		}
-		err := m.transfers.Each(r.key(), after, r.UpTo, func(p *transfer.Page) error {
-			for entries := range slices.Chunk(p.Entries, groupPage) {
-				if err := m.forwardEntries(r, ended, entries); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+		err := m.transfers.Each(r.key(), after, r.UpTo, func(p *transfer.Page) error { return m.forwardEntries(r, ended, p.Entries) })
 		if err != nil {
 			return err
 		}
@@ -342,16 +330,17 @@ func (m *Migrator) forward(r *remainder) error {
 	return nil
 }
 
-// groupPage is the number of messages for which a share group has room if it is not full.
-const groupPage = 256
-
 // forwardEntries passes on some entries for forward in one commit, once there is room.
 func (m *Migrator) forwardEntries(r *remainder, ended bool, entries transfer.Entries) error {
-	groups := groupsOf(entries)
-	if ended && len(groups) > 0 && !m.awaitWithdrawal(r.Client) {
+	if len(entries) == 0 {
+		return nil
+	}
+	if ended && slices.ContainsFunc(entries, func(e store.Entry) bool { return e.Delivery.Share != nil }) && !m.awaitWithdrawal(r.Client) {
 		return m.node.Context.Err()
 	}
-	defer m.awaitRoom(r, ended, groups)()
+	if !ended {
+		m.awaitRoom(r.Client, r.Epoch)
+	}
 	if err := m.node.Context.Err(); err != nil {
 		return err
 	}
@@ -393,48 +382,14 @@ func (m *Migrator) awaitWithdrawal(client string) bool {
 	}
 }
 
-// groupsOf returns the share groups for which entries are.
-func groupsOf(entries []store.Entry) map[mqtt.Share]bool {
-	groups := map[mqtt.Share]bool{}
-	for _, e := range entries {
-		if e.Delivery.Share != nil {
-			groups[*e.Delivery.Share] = true
+// awaitRoom waits until the handoff queue for the owner of a session has room, its generation has ended, or the node stops.
+func (m *Migrator) awaitRoom(client string, generation gossip.Clock) {
+	for {
+		claim := m.table.Lookup(client)
+		owner := m.members.Peer(claim.Node)
+		if hasEnded(claim, generation) || owner == nil || owner.HasRoom(format.ParseSession(client).Mountpoint) ||
+			!m.node.Sleep(m.node.Context, retryFetch) {
+			return
 		}
 	}
-	return groups
-}
-
-// awaitRoom waits until the node stops, or there is room for entries of a remainder: in the handoff queue for the owner of its session, or in
-// their share groups if that session has ended. Until the caller calls done, no other remainder takes the room of these groups.
-func (m *Migrator) awaitRoom(r *remainder, ended bool, groups map[mqtt.Share]bool) (done func()) {
-	mountpoint := format.ParseSession(r.Client).Mountpoint
-	for room := false; !room; room = room || !m.node.Sleep(m.node.Context, retryFetch) {
-		switch claim := m.table.Lookup(r.Client); {
-		case !ended && !hasEnded(claim, r.Epoch):
-			owner := m.members.Peer(claim.Node)
-			room = owner == nil || owner.HasRoom(mountpoint)
-		case len(groups) == 0:
-			room = true
-		case m.groupsHaveRoom(mountpoint, groups): // which may be slow, and must not hold up other groups
-			done = m.sharing.Await(transfer.Lane{Mountpoint: mountpoint}, 1)
-			if m.groupsHaveRoom(mountpoint, groups) {
-				return done
-			}
-			done()
-		}
-	}
-	return func() {}
-}
-
-// groupsHaveRoom reports whether no group is full. The router may choose any node with a link, so each of these needs room in its handoff queue.
-func (m *Migrator) groupsHaveRoom(mountpoint string, groups map[mqtt.Share]bool) bool {
-	room := true
-	for group := range groups {
-		m.node.Router.Members(mountpoint, group, func(member router.Subscriber) {
-			node, remote := member.(*peer.Peer)
-			room = room && (!remote || !node.Up() || node.HasRoom(mountpoint))
-		})
-		room = room && !m.node.Registry.Migrations().GroupIsFull(mountpoint, group)
-	}
-	return room
 }

@@ -192,24 +192,19 @@ func (w *worker) surrender(old table.Ownership) {
 	if m.node.Registry.Tenants.Of(w.session.key.Mountpoint) != nil && w.migrations.Extent(w.session.key).AllBytes > smallQueue {
 		defer m.copying.Await(w.session.lane(m.node.Self), largeQueues)()
 	}
-	after, groups := uint64(0), m.NewGroupBacklogs(m.lacksRoutes())
-	defer groups.Release()
+	after := uint64(0)
 	for {
 		upTo, ok := w.migrations.Stored(w.session.key, m.node.Context.Done())
 		if !ok {
 			return
 		}
 		err := m.transfers.Each(w.session.key, after, upTo, func(p *transfer.Page) error {
-			ended := hasEnded(m.table.Lookup(w.session.name), old.Generation)
 			for _, e := range p.Entries {
 				w.batch.Add(store.Op{Kind: store.Complete, Key: w.session.key, Entry: e})
 				if !e.Released {
 					e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // the queue has an entry for each identifier
 					if e.Delivery.QoS == mqtt.ExactlyOnce && e.PacketID != 0 {
 						e.Delivery.Share = nil // no other member may get it [MQTT-4.8.2-5]
-					}
-					if ended && groups.Keep(e.Message, e.Delivery, &w.batch) {
-						continue
 					}
 					m.Salvage(time.Now(), w.session.name, old.Generation, migration.Delivery{}, e.Message, e.Delivery, &w.batch)
 				}

@@ -211,8 +211,6 @@ func (r *Recovery) Removed(p *peer.Peer) {
 		if p.Status().Waiting > 0 && !r.awaitGroups() {
 			return
 		}
-		backlogs := r.migrator.NewGroupBacklogs(false)
-		defer backlogs.Release()
 		p.Remove(&last, func(m *mqtt.Message, to peer.Address, b *router.Batch) {
 			found.Reset()
 			if to.Kind != 0 {
@@ -242,10 +240,10 @@ func (r *Recovery) Removed(p *peer.Peer) {
 		}, func(m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
 			for _, name := range groups[group{m.Mountpoint, *d.Share}] {
 				if r.table.Lookup(name).Node == 0 {
-					return r.migrator.KeepOrphan(name, m, d, b) || backlogs.Keep(m, d, b)
+					return r.migrator.KeepOrphan(name, m, d, b)
 				}
 			}
-			return backlogs.Keep(m, d, b)
+			return false
 		})
 	})
 }

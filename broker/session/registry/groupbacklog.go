@@ -1,0 +1,150 @@
+package registry
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
+	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// groupBacklogs has the messages of share groups that have left one member and wait in the store for the next. A backlog has one
+// goroutine and at most two segments: one that is being passed on, and one that takes new messages. So nothing is read from a segment
+// while commits, which may be submitted in any order, still add to it. Safe for concurrent use; mu is a leaf.
+//
+// Spec: MQTT 5.0 §4.8.2.
+type groupBacklogs struct {
+	mu       sync.Mutex
+	open     map[backlogKey]*segment // has a key, perhaps with nil, while the group's goroutine runs
+	messages atomic.Int64
+}
+
+type backlogKey struct {
+	payer mqtt.Principal
+	share mqtt.Share // zero for the backlog of all groups for which the payer has no memory
+}
+
+// postponeFunc is router.Postpone.
+type postponeFunc = func(mqtt.Queued, mqtt.Principal, *store.Batch) bool
+
+// segment is a part of a group's backlog. It has the record of an endedBacklog, which is what it is after a restart.
+type segment struct {
+	endedBacklog
+	length  int
+	commits sync.WaitGroup
+}
+
+// segmentDelay is how long a segment takes messages at least. It grows while segments follow each other, which paces
+// messages that another node keeps returning.
+const segmentDelay = 20 * time.Millisecond
+
+// Postpone adds a QoS 1 or 2 message of a share group to the group's backlog, in the commit of b, which must be submitted. It returns
+// false if the payer has no room for it. A client's lock may be held.
+func (r *Registry) Postpone(it mqtt.Queued, payer mqtt.Principal, b *store.Batch) bool {
+	mountpoint, size := it.Message.Mountpoint, int64(it.Message.Size())
+	room, _ := r.room()
+	if r.pools.queues.CheckWithin(ledger.Payer(mountpoint, payer), size, room) != nil || r.pools.queues.CheckMargin(mountpoint, size) != nil {
+		return false
+	}
+	r.addToBacklog(it, payer, b)
+	return true
+}
+
+// postponeIfFull calls Postpone for a QoS 1 or 2 message of a share group for which the session has no room yet. Called with the lock held.
+func (c *Client) postponeIfFull(m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
+	return d.Share != nil && d.QoS > mqtt.AtMostOnce && c.hasMessages() && c.full(m.Size(), d, false) != mqtt.DropNone &&
+		c.reg.Postpone(mqtt.Queued{Message: m, Delivery: d}, c.payer, b)
+}
+
+// addToBacklog is Postpone without the limits on disk space.
+func (r *Registry) addToBacklog(it mqtt.Queued, payer mqtt.Principal, b *store.Batch) {
+	g, key := &r.backlogs, backlogKey{ledger.Payer(it.Message.Mountpoint, payer), *it.Delivery.Share}
+	affordable := r.pools.sessions.Check(key.payer, endedBytes) == nil
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	s, running := g.open[key]
+	if !running && !affordable {
+		key.share = mqtt.Share{}
+		s, running = g.open[key]
+	}
+	if s == nil {
+		s = r.openSegment(key)
+	}
+	if !running {
+		go r.passOnGroup(key)
+	}
+	s.length++
+	g.messages.Add(1)
+	s.Bytes += int64(it.Message.Size())
+	s.disk.Charge(int64(it.Message.Size()))
+	it = mqtt.Queued{Number: uint64(s.length), Message: it.Message, Delivery: mqtt.Delivery{QoS: it.Delivery.QoS, Share: it.Delivery.Share}}
+	b.AddSession(&store.Session{Key: s.queue(), Expiry: store.Forever}) // any batch may be the first
+	b.Add(store.Op{Kind: store.Append, Key: s.queue(), Entry: store.Entry{Queued: it}})
+	s.save(b)
+	b.Sync = true
+	s.commits.Add(1)
+	b.Then(func(error) { s.commits.Done() })
+}
+
+// openSegment creates the segment that takes a group's new messages. Called with groupBacklogs.mu held.
+func (r *Registry) openSegment(key backlogKey) *segment {
+	s := &segment{endedBacklog: endedBacklog{Session: mqtt.SessionKey{Mountpoint: key.payer.Identity().Mountpoint}, OfGroup: true, payer: key.payer,
+		Backlog: session.Backlog{Messages: math.MaxInt32, Before: math.MaxUint64, Shared: true}}}
+	r.addEnded(&s.endedBacklog)
+	r.chargeEnded(&s.endedBacklog)
+	if r.backlogs.open == nil {
+		r.backlogs.open = map[backlogKey]*segment{}
+	}
+	r.backlogs.open[key] = s
+	return s
+}
+
+// seal closes and returns a group's open segment. If there is none, the group's goroutine must end.
+func (g *groupBacklogs) seal(key backlogKey) *segment {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	s := g.open[key]
+	if s == nil {
+		delete(g.open, key)
+	} else {
+		g.open[key] = nil
+	}
+	return s
+}
+
+// passOnGroup gives the backlog of a group to its members, as fast as they take it.
+func (r *Registry) passOnGroup(key backlogKey) {
+	var pauses retry.Backoff
+	for retry.SleepUnless(r.closed, pauses.Next(segmentDelay, time.Second)) {
+		s := r.backlogs.seal(key)
+		if s == nil {
+			return
+		}
+		s.commits.Wait()
+		count := func(n int) {
+			s.length -= n
+			r.backlogs.messages.Add(-int64(n))
+		}
+		r.passOnEnded(&s.endedBacklog, count)
+		r.Metrics.DeliveriesHandedOver.Inc(int64(s.length)) // after a failure, to the next incarnation
+		count(s.length)
+	}
+}
+
+// Postponed returns the number of messages in the backlogs of share groups, without those from before a restart.
+func (r *Registry) Postponed() int64 { return r.backlogs.messages.Load() }
+
+// ofFirstGroup cuts a page of a segment before the first message for another group. The messages that find no room are then its last ones.
+func ofFirstGroup(page []mqtt.Queued) []mqtt.Queued {
+	for i, it := range page {
+		if *it.Delivery.Share != *page[0].Delivery.Share {
+			return page[:i]
+		}
+	}
+	return page
+}
