@@ -23,6 +23,8 @@ import (
 type Certs struct {
 	CA, OtherCA string
 	Cert, Key   string // Cert also contains the intermediate CA's certificate
+
+	root *issuer
 }
 
 // issuer is a CA with its key.
@@ -61,6 +63,15 @@ func issue(t *testing.T, by *issuer, name string, ca bool) (*issuer, []byte) {
 	return &issuer{c, key}, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
+func (i *issuer) keyPEM(t *testing.T) []byte {
+	t.Helper()
+	der, err := x509.MarshalPKCS8PrivateKey(i.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
+}
+
 // NewCerts creates certificates in a folder.
 func NewCerts(t *testing.T, dir string) *Certs {
 	t.Helper()
@@ -75,13 +86,9 @@ func NewCerts(t *testing.T, dir string) *Certs {
 	middle, middlePEM := issue(t, root, "authority", true)
 	leaf, leafPEM := issue(t, middle, "leaf", false)
 	_, otherPEM := issue(t, nil, "other", true)
-	der, err := x509.MarshalPKCS8PrivateKey(leaf.key)
-	if err != nil {
-		t.Fatal(err)
-	}
 	return &Certs{
 		CA: write("ca.pem", rootPEM), OtherCA: write("other.pem", otherPEM), Cert: write("cert.pem", append(leafPEM, middlePEM...)),
-		Key: write("key.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})),
+		Key: write("key.pem", leaf.keyPEM(t)), root: root,
 	}
 }
 

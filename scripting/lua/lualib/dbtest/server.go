@@ -3,6 +3,7 @@
 package dbtest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -32,6 +33,7 @@ type Server struct {
 	dir     string
 	program string
 	args    []string
+	env     []string
 	cmd     *exec.Cmd
 	waited  chan error // gets the result of cmd.Wait
 	ready   []string   // program that checks whether the server is ready; nil = it is ready when it listens
@@ -99,7 +101,7 @@ func runAsNobody(t *testing.T, cmd *exec.Cmd, dir string) {
 func (s *Server) setup(program string, args ...string) {
 	s.t.Helper()
 	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Env = s.dir, []string{"PATH=" + os.Getenv("PATH"), "LC_ALL=C", "HOME=" + s.dir}
+	cmd.Dir, cmd.Env = s.dir, s.env
 	runAsNobody(s.t, cmd, s.dir)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		s.t.Fatalf("dbtest: %s: %v\n%s", program, err, out)
@@ -109,7 +111,7 @@ func (s *Server) setup(program string, args ...string) {
 func (s *Server) file(name, text string) string {
 	s.t.Helper()
 	p := filepath.Join(s.dir, name)
-	if err := os.WriteFile(p, []byte(text), 0o644); err != nil {
+	if err := os.WriteFile(p, []byte(text), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
 	return p
@@ -125,7 +127,7 @@ func (s *Server) Start() {
 	defer log.Close()
 	s.cmd = exec.Command(s.program, s.args...)
 	s.cmd.Dir, s.cmd.Stdout, s.cmd.Stderr = s.dir, log, log
-	s.cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "LC_ALL=C", "HOME=" + s.dir}
+	s.cmd.Env = s.env
 	runAsNobody(s.t, s.cmd, s.dir)
 	if err := s.cmd.Start(); err != nil {
 		s.cmd = nil
@@ -134,14 +136,18 @@ func (s *Server) Start() {
 	cmd, waited := s.cmd, make(chan error, 1)
 	s.waited = waited
 	go func() { waited <- cmd.Wait() }()
-	for deadline := time.Now().Add(startTimeout); ; {
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
+	defer cancel()
+	for {
 		c, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(s.Port)))
 		if err == nil {
 			_ = c.Close()
 			if s.ready == nil {
 				return
 			}
-			if err = exec.Command(s.ready[0], s.ready[1:]...).Run(); err == nil {
+			probe := exec.CommandContext(ctx, s.ready[0], s.ready[1:]...)
+			probe.Env = s.env
+			if err = probe.Run(); err == nil {
 				return
 			}
 		}
@@ -151,7 +157,7 @@ func (s *Server) Start() {
 			s.fail(fmt.Sprintf("it ended: %v", err))
 		case <-time.After(20 * time.Millisecond):
 		}
-		if time.Now().After(deadline) {
+		if ctx.Err() != nil {
 			s.fail(err.Error())
 		}
 	}
@@ -228,6 +234,7 @@ func begin(t *testing.T) *Server {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	s := &Server{Port: Port(t), t: t, dir: dir, User: "lunemq", Password: password, Database: "postgres"}
+	s.env = []string{"PATH=" + os.Getenv("PATH"), "LC_ALL=C", "HOME=" + dir}
 	t.Cleanup(s.Stop)
 	return s
 }
@@ -247,22 +254,68 @@ func Postgres(t *testing.T) *Server {
 	return s
 }
 
+// CockroachDB starts a single node that requires TLS. Its user logs in with the password or with Certs.Cert.
+func CockroachDB(t *testing.T) *Server {
+	t.Helper()
+	s := begin(t)
+	s.User, s.Database = "leaf", "vernemq_db" // a client certificate must have the user's name
+	s.Certs = NewCerts(t, s.dir)
+	for name, path := range map[string]string{"ca.crt": s.Certs.CA, "node.crt": s.Certs.Cert, "node.key": s.Certs.Key} {
+		if err := os.Link(path, filepath.Join(s.dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"node", "root"} {
+		client, cert := issue(t, s.Certs.root, name, false)
+		s.file("client."+name+".crt", string(cert))
+		s.file("client."+name+".key", string(client.keyPEM(t)))
+	}
+	// By default it sends usage data and crash reports to its makers, and asks them for updates.
+	s.env = append(s.env, "COCKROACH_SKIP_ENABLING_DIAGNOSTIC_REPORTING=true", "COCKROACH_CRASH_REPORTS=")
+	s.program = find(t, "cockroach", "/opt/conda-forge-cockroach/bin/cockroach")
+	s.args = []string{"start-single-node", "--certs-dir=" + s.dir, "--listen-addr=" + s.Address(), "--http-addr=127.0.0.1:0"}
+	s.ready = []string{s.program, "sql", "--certs-dir=" + s.dir, "--host=" + s.Address(), "-e", fmt.Sprintf(
+		"CREATE DATABASE IF NOT EXISTS %s; CREATE USER IF NOT EXISTS %s WITH PASSWORD '%s'; GRANT ALL ON DATABASE %[1]s TO %[2]s", s.Database, s.User, s.Password)}
+	s.Start()
+	return s
+}
+
 // MariaDB starts MariaDB.
 func MariaDB(t *testing.T) *Server {
 	t.Helper()
 	s := begin(t)
+	s.program = find(t, "mariadbd", "/usr/sbin/mariadbd")
+	s.setup(find(t, "mariadb-install-db"), "--no-defaults", "--datadir="+filepath.Join(s.dir, "data"), "--auth-root-authentication-method=normal", "--skip-test-db")
+	s.startMySQL()
+	return s
+}
+
+// MySQL starts Oracle's MySQL.
+func MySQL(t *testing.T) *Server {
+	t.Helper()
+	s := begin(t)
+	s.program = find(t, "/opt/conda-forge-mysql/bin/mysqld") // the mysqld in PATH is MariaDB
+	small := []string{"--innodb-redo-log-capacity=8M", "--innodb-flush-method=nosync", "--innodb-doublewrite=off", "--skip-log-bin",
+		"--performance-schema=off", "--auto-generate-certs=off"}
+	s.setup(s.program, append([]string{"--no-defaults", "--datadir=" + filepath.Join(s.dir, "data"), "--initialize-insecure"}, small...)...)
+	s.startMySQL(append(small, "--mysqlx=off")...) // the X Protocol would listen on all addresses
+	return s
+}
+
+// startMySQL starts MySQL or MariaDB with further arguments. The user root has no password at the Unix socket in Dir.
+func (s *Server) startMySQL(args ...string) {
+	s.t.Helper()
 	s.Database = "vernemq_db"
-	s.Certs = NewCerts(t, s.dir)
-	data := filepath.Join(s.dir, "data")
-	s.setup(find(t, "mariadb-install-db"), "--no-defaults", "--datadir="+data, "--auth-root-authentication-method=normal", "--skip-test-db")
+	s.Certs = NewCerts(s.t, s.dir)
+	data, socket := filepath.Join(s.dir, "data"), "--socket="+filepath.Join(s.dir, "socket")
 	first := s.file("init.sql", fmt.Sprintf("CREATE DATABASE IF NOT EXISTS %s;\nCREATE USER IF NOT EXISTS '%s'@'127.0.0.1' IDENTIFIED BY '%s';\nGRANT ALL ON *.* TO '%s'@'127.0.0.1';\n",
 		s.Database, s.User, s.Password, s.User))
-	s.program = find(t, "mariadbd", "/usr/sbin/mariadbd")
-	s.args = []string{"--no-defaults", "--datadir=" + data, "--port=" + strconv.Itoa(s.Port), "--bind-address=127.0.0.1", "--socket=" + filepath.Join(s.dir, "socket"),
+	s.args = []string{"--no-defaults", "--datadir=" + data, "--port=" + strconv.Itoa(s.Port), "--bind-address=127.0.0.1", socket,
 		"--pid-file=" + filepath.Join(s.dir, "pid"), "--skip-name-resolve", "--init-file=" + first, "--innodb-flush-log-at-trx-commit=2", "--innodb-buffer-pool-size=16M",
 		"--ssl-cert=" + s.Certs.Cert, "--ssl-key=" + s.Certs.Key, "--ssl-ca=" + s.Certs.CA}
+	s.args = append(s.args, args...)
+	s.ready = []string{find(s.t, "mariadb"), "--no-defaults", "-uroot", socket, "-e", "SELECT 1"}
 	s.Start()
-	return s
 }
 
 // Redis starts Redis.
