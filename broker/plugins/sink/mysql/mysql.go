@@ -199,6 +199,7 @@ const (
 	errNoDatabase     = 1049
 	errTableAccess    = 1142
 	errColumnAccess   = 1143
+	errNotSupported   = 1235
 	errNoPartition    = 1526
 	errSignal         = 1644
 	errOverflow       = 1690
@@ -209,6 +210,10 @@ const (
 // and character set in MySQL.
 var dataErrors = []uint16{1118, 1264, 1265, 1292, 1366, 1367, 3819, 3988}
 
+// indexErrors mean that a value does not fit a functional index of MySQL: truncated, too many or too long elements, not
+// a scalar. As warnings they are harmless, because the column keeps the value.
+var indexErrors = []uint16{3751, 3905, 3906, 3908}
+
 // classify returns a *target.Rejection if a row may have caused an error, otherwise e.
 func classify(e *mysql.MySQLError) error {
 	switch class := string(e.SQLState[:2]); {
@@ -216,6 +221,8 @@ func classify(e *mysql.MySQLError) error {
 		return &target.Rejection{Err: errors.New("duplicate key: another row has the same value in a unique index")}
 	case e.Number == errNoPartition || e.Number == errSignal || class == "45":
 		return &target.Rejection{Err: e, Ambiguous: true}
+	case slices.Contains(indexErrors, e.Number), e.Number == errNotSupported && strings.Contains(e.Message, "CAST-ing JSON"):
+		return &target.Rejection{Err: e}
 	case e.Number != errAutoIncrement && (class == "22" || class == "23" || slices.Contains(dataErrors, e.Number)):
 		return &target.Rejection{Err: e}
 	}

@@ -5,6 +5,7 @@ package mysql
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -16,10 +17,11 @@ import (
 	"github.com/lunemq/lunemq/scripting/lua/lualib/dbtest"
 )
 
-// server is MariaDB, with its command-line client as an independent reader.
+// server is MySQL or MariaDB, with MariaDB's command-line client as an independent reader.
 type server struct {
 	*dbtest.Server
-	url string
+	url     string
+	mariaDB bool
 }
 
 func (s server) sql(t *testing.T, statements string) string {
@@ -39,10 +41,19 @@ func (s server) open(t *testing.T, settings ...string) *targettest.Target {
 
 func TestIntegration_MariaDB(t *testing.T) {
 	t.Parallel()
-	s := server{Server: dbtest.MariaDB(t)}
+	server{Server: dbtest.MariaDB(t), mariaDB: true}.run(t)
+}
+
+func TestIntegration_MySQL(t *testing.T) {
+	t.Parallel()
+	server{Server: dbtest.MySQL(t)}.run(t)
+}
+
+func (s server) run(t *testing.T) {
+	t.Helper()
 	s.url = fmt.Sprintf("mysql://%s:%s@%s/%s", s.User, s.Password, s.Address(), s.Database)
-	// The sink must not depend on the defaults of the server.
-	s.sql(t, "SET GLOBAL sql_mode = 'NO_BACKSLASH_ESCAPES,EMPTY_STRING_IS_NULL', GLOBAL time_zone = '+05:00', GLOBAL max_allowed_packet = 1048576")
+	// The sink must not depend on the defaults of the server. Only MariaDB reads /*M! */.
+	s.sql(t, "SET GLOBAL sql_mode = 'NO_BACKSLASH_ESCAPES' /*M! ',EMPTY_STRING_IS_NULL' */, GLOBAL time_zone = '+05:00', GLOBAL max_allowed_packet = 1048576")
 	t.Run("types", s.types)
 	t.Run("settings", s.settings)
 	targettest.Database{Open: s.open, Query: s.sql, Dialect: strings.NewReplacer("$ID", "CHAR(32)", "$TIME", "DATETIME(6)",
@@ -59,10 +70,11 @@ func TestIntegration_MariaDB(t *testing.T) {
 }
 
 func (s server) types(t *testing.T) {
-	for i, tt := range []struct {
+	type test struct {
 		column, source string
 		stored         map[string]string // by payload; ! and a part of the reason if it is refused
-	}{
+	}
+	tests := []test{
 		{"tinyint DEFAULT 5", "payload", map[string]string{"21.0": "21", "true": "1", "null": "5", "21.5": "!whole number", "300": "!Out of range", "7x": "!whole number"}},
 		{"bigint unsigned NOT NULL", "payload", map[string]string{maxUnsigned: maxUnsigned, "-1": "!Out of range", "1" + strings.Repeat("0", 90): "!", "null": "!NOT NULL"}},
 		{"bit(8)", "payload", map[string]string{"65": "A", "256": "!too long"}},
@@ -82,8 +94,19 @@ func (s server) types(t *testing.T) {
 		{"date", "payload", map[string]string{"2023-11-14": "2023-11-14", "1700000000": "!time of day"}},
 		{"time", "payload", map[string]string{"11:12": "11:12:00", "1112": "!HH:MM", "11:12:13.5": "!HH:MM"}},
 		{"year", "payload", map[string]string{"2026": "2026", "26": "!"}},
-		{"inet6", "payload", map[string]string{"::1": "::1", "x": "!Incorrect"}},
-	} {
+		{"int CHECK (v > 0)", "payload", map[string]string{"1": "1", "0": "!"}},
+	}
+	if s.mariaDB {
+		tests = append(tests, test{"inet6", "payload", map[string]string{"::1": "::1", "x": "!Incorrect"}})
+	} else {
+		tests = append(tests, []test{
+			{"json", "payload", map[string]string{"[0.12345678901234567890]": "[0.12345678901234568]", "[1e999]": "!too big", strings.Repeat("[", 120) + strings.Repeat("]", 120): "!"}},
+			{"json, INDEX ((CAST(v->>'$.a' AS UNSIGNED)))", "payload", map[string]string{`{"a":1}`: `{"a": 1}`, `{"a":"x"}`: "!functional index"}},
+			{"json, INDEX ((CAST(v AS UNSIGNED ARRAY)))", "payload", map[string]string{"[1]": "[1]", "[[1]]": "!scalar", "{}": "!to array",
+				strings.ReplaceAll(fmt.Sprint(rand.Perm(10_000)), " ", ","): "!multi-valued index"}},
+		}...)
+	}
+	for i, tt := range tests {
 		table := fmt.Sprint("types", i)
 		s.sql(t, fmt.Sprintf("CREATE TABLE %s (id serial, v %s)", table, tt.column))
 		x := s.open(t, "table="+table, "field.v="+tt.source)
@@ -106,13 +129,16 @@ func (s server) types(t *testing.T) {
 
 // settings: no mistake in the settings or the database blames a record.
 func (s server) settings(t *testing.T) {
-	s.sql(t, `CREATE TABLE plant (id CHAR(32) PRIMARY KEY); CREATE TABLE plain (topic text) ENGINE=MyISAM; CREATE TABLE uuids (id uuid PRIMARY KEY);
+	s.sql(t, `CREATE TABLE plant (id CHAR(32) PRIMARY KEY); CREATE TABLE plain (topic text) ENGINE=MyISAM;
 		CREATE TABLE parts (qos int) PARTITION BY LIST (qos) (PARTITION p VALUES IN (0));
 		CREATE USER guest@127.0.0.1 IDENTIFIED BY 'guest-password'; GRANT SELECT, INSERT ON plant TO guest@127.0.0.1`)
 	r, table := targettest.Record("a/b", "x"), "table="+s.Database+".`plant`"
 	s.open(t, "table=none").Fails(r, "sink.test.table: ", "exist")
 	s.open(t, "table=plain").Fails(r, "InnoDB")
-	s.open(t, "table=uuids").Fails(r, "CHAR(32)")
+	if s.mariaDB {
+		s.sql(t, "CREATE TABLE uuids (id uuid PRIMARY KEY)")
+		s.open(t, "table=uuids").Fails(r, "CHAR(32)")
+	}
 	s.open(t, table, "password=wrong").Fails(r, "sink.test.password: ")
 	s.open(t, table, "url="+s.url+"x").Fails(r, "create the database")
 	s.open(t, table, "cafile="+s.Certs.OtherCA).Fails(r, "sink.test.cafile: ")
