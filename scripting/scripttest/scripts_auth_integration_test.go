@@ -4,6 +4,9 @@ package scripttest_test
 
 import (
 	"fmt"
+	"maps"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,11 +19,10 @@ import (
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/conf/value"
 	"github.com/lunemq/lunemq/scripting"
+	"github.com/lunemq/lunemq/scripting/databases"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/lualib/dbtest"
 	"github.com/lunemq/lunemq/scripting/lua/lualib/mongodb"
-	"github.com/lunemq/lunemq/scripting/lua/lualib/mysql"
-	"github.com/lunemq/lunemq/scripting/lua/lualib/postgres"
 	"github.com/lunemq/lunemq/scripting/lua/lualib/redis"
 )
 
@@ -32,6 +34,7 @@ var accounts = []account{
 	{"*", "user", "star-pw", `[{"pattern":"star/%c/#"}]`, ""},
 	{`a b"c`, "us er", "blank pw", `[{"pattern":"#"}]`, ""},
 	{"nothing", "nobody", "pw", "", ""},
+	{"gerät", "jörg", "pä€😀", "", ""},
 }
 
 func hash(t *testing.T, password string) string {
@@ -60,6 +63,7 @@ func checkAuth(t *testing.T, name string, d lualib.Database, server dbtest.Backe
 			{`a b"c`, "us er", "blank pw", "ok", "x", ""},
 			{`a b`, "us er", "blank pw", "deny", "", "x"},
 			{"nothing", "nobody", "pw", "ok", "", "x"},
+			{"gerät", "jörg", "pä€😀", "ok", "", "x"},
 			{"any", "unknown", "pw", "deny", "", "x"},
 			{"' OR '1'='1", "' OR '1'='1", "' OR '1'='1", "deny", "", "x"},
 			{"x EX 1", `","user"]`, "own-pw", "deny", "", "x"},
@@ -135,65 +139,94 @@ func checkAuthInBroker(t *testing.T, name string, d lualib.Database) {
 	}
 }
 
-// null is SQL's NULL for an empty string.
-func null(s string) string {
+// literal quotes a string for SQL. An empty one is NULL.
+func literal(s string) string {
 	if s == "" {
-		return "nil"
+		return "NULL"
 	}
-	return fmt.Sprintf("%q", s)
+	return "'" + s + "'"
 }
 
-const table = `CREATE TABLE vmq_auth_acl (mountpoint varchar(10) NOT NULL, client_id varchar(128) NOT NULL, username varchar(128) NOT NULL, password varchar(128),
-	publish_acl %[1]s, subscribe_acl %[1]s, PRIMARY KEY (mountpoint, client_id, username))`
+// checkSQL runs the SQL in the header of an authenticator, and logs in as its example user with the settings that the header
+// names. Then it runs checkAuth for each hash method. hashes has their SQL expressions, in which ? is the password.
+func checkSQL(t *testing.T, name string, server *dbtest.Server, hashes map[string]string) {
+	t.Helper()
+	source := readShipped(t, "scripts/auth/"+name+".lua")
+	admin := dbtest.NewRig(t, name, openSQL(t, name, server))
+	execute := func(statement string) {
+		t.Helper()
+		admin.Passes(fmt.Sprintf(`%[1]s.ensure_pool({}) %[1]s.execute("pool_%[1]s", %q)`, name, statement))
+	}
+	execute("DROP TABLE IF EXISTS vmq_auth_acl")
+	for _, statement := range regexp.MustCompile(`(CREATE|INSERT) [^;]+`).FindAllString(source, -1) {
+		execute(strings.ReplaceAll(statement, "\n--", "\n"))
+	}
+	settings := regexp.MustCompile(`password_hash_method = \w+`).FindAllString(source, -1)
+	r := start(t, "auth/"+name+".lua", map[string]lualib.Database{name: openSQL(t, name, server, settings...)})
+	c := client("client", "user", mqtt.V5)
+	r.expect(r.register(c, "password"), "ok")
+	r.expect(r.publish(c, &mqtt.Message{Topic: "a/b/c"}), "ok")
+
+	methods := slices.Sorted(maps.Keys(hashes))
+	for i, method := range methods {
+		execute("DELETE FROM vmq_auth_acl")
+		for _, a := range accounts {
+			if method == "bcrypt" {
+				a.password = hash(t, a.password)
+			}
+			execute(fmt.Sprintf("INSERT INTO vmq_auth_acl VALUES ('', '%s', '%s', %s, %s, %s)", a.clientID, a.username,
+				strings.ReplaceAll(hashes[method], "?", literal(a.password)), literal(a.publish), literal(a.subscribe)))
+		}
+		var restart dbtest.Backend
+		if i == len(methods)-1 && name != "mysql2" { // once for each server, when admin's connections are no longer needed
+			restart = server
+		}
+		checkAuth(t, name, openSQL(t, name, server, "password_hash_method="+method), restart)
+	}
+}
+
+// openSQL returns the driver of a library with the default settings, except for the server's address and login and the given ones.
+func openSQL(t *testing.T, name string, s *dbtest.Server, settings ...string) lualib.Database {
+	t.Helper()
+	all := databases.All()
+	driver := all[slices.IndexFunc(all, func(d scripting.Driver) bool { return d.Module == name })]
+	set := append([]string{"host=127.0.0.1", fmt.Sprint("port=", s.Port), "user=" + s.User, "password=" + s.Password,
+		"database=" + s.Database, "cafile=" + s.Certs.CA}, settings...)
+	for i := range set {
+		set[i] = driver.Prefix + "." + set[i]
+	}
+	schema, err := conf.New(driver.Settings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	res, err := schema.Load(conf.Sources{Set: set})
+	if err != nil || res.Failed() {
+		t.Fatal(err, res)
+	}
+	return driver.Open(res)
+}
 
 func TestIntegrationAuth_Postgres(t *testing.T) {
-	server := dbtest.Postgres(t)
-	where := postgres.Server{Host: "127.0.0.1", Port: server.Port, User: server.User, Password: value.NewSecret(server.Password), Database: server.Database, PoolSize: 3}
-	setup := func(pg *dbtest.Rig, expression string, own func(string) string) {
-		t.Helper()
-		// This needs several attempts, since the pool still has connections from before the
-		// server's restart.
-		pg.Eventually(`postgres.ensure_pool({}) local q = postgres.execute
-			q("pool_postgres", "CREATE EXTENSION IF NOT EXISTS pgcrypto")
-			q("pool_postgres", "CREATE OR REPLACE FUNCTION sha256(text) RETURNS text AS $$ SELECT encode(digest($1, 'sha256'), 'hex') $$ LANGUAGE SQL")
-			q("pool_postgres", "DROP TABLE IF EXISTS vmq_auth_acl")
-			q("pool_postgres", [[` + fmt.Sprintf(table, "json") + `]])`)
-		for _, a := range accounts {
-			pg.Eventually(fmt.Sprintf(`postgres.ensure_pool({}) postgres.execute("pool_postgres", "INSERT INTO vmq_auth_acl VALUES ('', $1, $2, %s, $4, $5) ON CONFLICT DO NOTHING", %q, %q, %q, %s, %s)`,
-				expression, a.clientID, a.username, own(a.password), null(a.publish), null(a.subscribe)))
-		}
-	}
-	same := func(s string) string { return s }
-	hashed := func(s string) string { return hash(t, s) }
-	crypt := postgres.New(&postgres.Config{Server: where, HashMethod: "crypt"})
-	pg := dbtest.NewRig(t, "postgres", crypt)
+	checkSQL(t, "postgres", dbtest.Postgres(t), map[string]string{"crypt": "crypt(?, gen_salt('bf', 4))", "bcrypt": "?"})
+}
 
-	setup(pg, "crypt($3, gen_salt('bf', 4))", same)
-	checkAuth(t, "postgres", postgres.New(&postgres.Config{Server: where, HashMethod: "crypt"}), server)
-	setup(pg, "$3", hashed)
-	checkAuth(t, "postgres", postgres.New(&postgres.Config{Server: where, HashMethod: "bcrypt"}), nil)
-	checkAuth(t, "cockroachdb", postgres.NewCockroach(&postgres.CockroachConfig{Server: where, HashMethod: "bcrypt"}), nil)
-	setup(pg, "sha256($3::text)", same)
-	checkAuth(t, "cockroachdb", postgres.NewCockroach(&postgres.CockroachConfig{Server: where, HashMethod: "sha256"}), nil)
+func TestIntegrationAuth_CockroachDB(t *testing.T) {
+	checkSQL(t, "cockroachdb", dbtest.CockroachDB(t), map[string]string{"sha256": "sha256(?)", "bcrypt": "?"})
 }
 
 func TestIntegrationAuth_MariaDB(t *testing.T) {
 	server := dbtest.MariaDB(t)
-	where := mysql.Server{Host: "127.0.0.1", Port: server.Port, User: server.User, Password: value.NewSecret(server.Password), Database: server.Database, PoolSize: 3}
-	for i, method := range []string{"password", "md5", "sha1", "sha256"} {
-		my := dbtest.NewRig(t, "mysql", mysql.New(&mysql.Config{Server: where, HashMethod: method}))
-		my.Passes(`mysql.ensure_pool({}) mysql.execute("pool_mysql", "DROP TABLE IF EXISTS vmq_auth_acl") mysql.execute("pool_mysql", [[` + fmt.Sprintf(table, "text") + `]])`)
-		for _, a := range accounts {
-			my.Passes(fmt.Sprintf(`mysql.ensure_pool({}) mysql.execute("pool_mysql", "INSERT INTO vmq_auth_acl VALUES ('', ?, ?, " .. mysql.hash_method() .. ", ?, ?)", %q, %q, %q, %s, %s)`,
-				a.clientID, a.username, a.password, null(a.publish), null(a.subscribe)))
-		}
-		var backend dbtest.Backend
-		if i == 0 {
-			backend = server
-		}
-		checkAuth(t, "mysql", mysql.New(&mysql.Config{Server: where, HashMethod: method}), backend)
-		checkAuth(t, "mysql2", mysql.New2(&mysql.Config2{Server: where, HashMethod: method}), nil)
+	for _, name := range []string{"mysql2", "mysql"} {
+		checkSQL(t, name, server, map[string]string{"password": "PASSWORD(?)", "md5": "MD5(?)", "sha1": "SHA1(?)", "sha256": "SHA2(?, 256)"})
 	}
+}
+
+func TestIntegrationAuth_MySQL(t *testing.T) {
+	server := dbtest.MySQL(t)
+	checkSQL(t, "mysql2", server, map[string]string{"sha256": "SHA2(?, 256)"})
+	dbtest.NewRig(t, "mysql", openSQL(t, "mysql", server)).Passes(
+		`mysql.ensure_pool({}) mysql.execute("pool_mysql", "INSTALL COMPONENT 'file://component_classic_hashing'")`)
+	checkSQL(t, "mysql", server, map[string]string{"md5": "MD5(?)", "sha1": "SHA1(?)"})
 }
 
 func TestIntegrationAuth_Redis(t *testing.T) {

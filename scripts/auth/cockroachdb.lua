@@ -10,10 +10,13 @@
 --     PRIMARY KEY (mountpoint, client_id, username)
 --   );
 --   INSERT INTO vmq_auth_acl VALUES
---     ('', 'client', 'user', sha256('password'), '[{"pattern": "a/b/c"}]', '[{"pattern": "c/b/#"}]');
+--     ('', 'client', 'user', '$2a$10$dAnwFq4ghCF8iRwiWhupoOYqYiqw3.kGES8itl1WcNHj/7qUA1Yxe',
+--      '[{"pattern": "a/b/c"}]', '[{"pattern": "c/b/#"}]');
 --
--- Server and hash method are those of script.cockroachdb.*; with the method
--- bcrypt the column password holds hashes made elsewhere.
+-- Server and hash method are those of script.cockroachdb.*. With the default
+-- method, bcrypt, make the hash elsewhere; the one above is that of "password".
+-- With the method sha256, write sha256('password'). CockroachDB usually listens on
+-- port 26257, but the default of script.cockroachdb.port is 5432.
 
 local auth = require "auth/auth_commons"
 require "auth/postgres_cockroach_commons"

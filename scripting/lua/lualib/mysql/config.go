@@ -22,7 +22,7 @@ type Config struct {
 	_ struct{} `doc:"MySQL for Lua scripts"`
 
 	Server     Server `key:"script.mysql"`
-	HashMethod string `key:"script.mysql.password_hash_method" default:"password" enum:"password,md5,sha1,sha256" reload:"live" doc:"Function of the database that hashes passwords."`
+	HashMethod string `key:"script.mysql.password_hash_method" default:"password" enum:"password,md5,sha1,sha256" reload:"live" doc:"Function of the database that hashes passwords. MySQL 8 and later lack password; since 9.6, md5 and sha1 need the component classic_hashing. MariaDB has all four."`
 }
 
 // Config2 is the configuration of the library mysql2. Immutable.
@@ -30,5 +30,5 @@ type Config2 struct {
 	_ struct{} `doc:"MySQL for Lua scripts, second library"`
 
 	Server     Server `key:"script.mysql2"`
-	HashMethod string `key:"script.mysql2.password_hash_method" default:"sha256" enum:"password,md5,sha1,sha256" reload:"live" doc:"Function of the database that hashes passwords."`
+	HashMethod string `key:"script.mysql2.password_hash_method" default:"sha256" enum:"password,md5,sha1,sha256" reload:"live" doc:"Function of the database that hashes passwords. MySQL 8 and later lack password; since 9.6, md5 and sha1 need the component classic_hashing. MariaDB has all four."`
 }
