@@ -338,11 +338,8 @@ func (m *Migrator) forwardEntries(r *remainder, ended bool, entries transfer.Ent
 	if ended && slices.ContainsFunc(entries, func(e store.Entry) bool { return e.Delivery.Share != nil }) && !m.awaitWithdrawal(r.Client) {
 		return m.node.Context.Err()
 	}
-	if !ended {
-		m.awaitRoom(r.Client, r.Epoch)
-	}
-	if err := m.node.Context.Err(); err != nil {
-		return err
+	if !ended && m.awaitRoom(r.Client, r.Epoch) != nil || m.node.Context.Err() != nil {
+		return m.node.Context.Err()
 	}
 	r.charge.Release(min(int64(entries.Size()), r.charge.Size())) // first, so that the receivers have the room
 	var b store.Batch
@@ -382,14 +379,14 @@ func (m *Migrator) awaitWithdrawal(client string) bool {
 	}
 }
 
-// awaitRoom waits until the handoff queue for the owner of a session has room, its generation has ended, or the node stops.
-func (m *Migrator) awaitRoom(client string, generation gossip.Clock) {
+// awaitRoom waits until the handoff queue for the owner of a session has room, or its generation has ended. It fails if the node stops.
+func (m *Migrator) awaitRoom(client string, generation gossip.Clock) error {
 	for {
 		claim := m.table.Lookup(client)
 		owner := m.members.Peer(claim.Node)
 		if hasEnded(claim, generation) || owner == nil || owner.HasRoom(format.ParseSession(client).Mountpoint) ||
 			!m.node.Sleep(m.node.Context, retryFetch) {
-			return
+			return m.node.Context.Err()
 		}
 	}
 }

@@ -199,6 +199,9 @@ func (w *worker) surrender(old table.Ownership) {
 			return
 		}
 		err := m.transfers.Each(w.session.key, after, upTo, func(p *transfer.Page) error {
+			if err := m.awaitRoom(w.session.name, old.Generation); err != nil {
+				return err
+			}
 			for _, e := range p.Entries {
 				w.batch.Add(store.Op{Kind: store.Complete, Key: w.session.key, Entry: e})
 				if !e.Released {

@@ -187,6 +187,34 @@ func TestRecovery_OwnerRejoins(t *testing.T) {
 	}
 }
 
+// TestRecovery_RejoinsWithALongQueue: the queue of a session that has been replaced meanwhile is larger than cluster.spill_limit, and the
+// link is slower than the disk.
+func TestRecovery_RejoinsWithALongQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count = 150
+		x := clustertest.Open(t, 3, clustertest.Options{Latency: 5 * time.Millisecond, Set: []string{"cluster.spill_limit=1MB"}})
+		c, pub := scenario.ConnectPair(x, 1, 1)
+		c.Close()
+		for range count {
+			pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 20_000)})
+		}
+		scenario.Sleep(5 * time.Second)
+		x.Node(1).Kill()
+		if err := x.Node(2).TakeOut(x.Node(1)); err != nil {
+			t.Fatal(err)
+		}
+		scenario.Sleep(time.Minute)
+		c, _ = scenario.ConnectPair(x, 2, 2)
+		c.Close()
+		x.Node(1).Start()
+		scenario.Sleep(time.Minute)
+		c, _ = x.Node(2).Connect(scenario.Persistent("c"))
+		if got := scenario.ReceiveAll(t, c); len(got) != count {
+			t.Errorf("got %d of %d", len(got), count)
+		}
+	})
+}
+
 // TestRecovery_CrashDuringRemoval: the records of a removed node are deleted before its handoff queue is divided among its sessions.
 func TestRecovery_CrashDuringRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
