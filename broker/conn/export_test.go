@@ -34,7 +34,7 @@ func (c *Conn) Loading() bool {
 // and returns what delivers them to the client.
 func (c *Conn) RetainedPage(sub mqtt.Subscription) (deliver func()) {
 	now := time.Now()
-	pages := c.firstRetainedPages(now, []retainJob{{sub: sub}})
+	pages := c.appendFirstRetained(now, nil, []retainJob{{sub: sub}})
 	return func() {
 		cl := c.lock()
 		sent := c.sendFirstRetained(now, cl, pages)

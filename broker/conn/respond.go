@@ -130,7 +130,7 @@ func (c *Conn) sendReplies(now time.Time, list []reply, commit error) (sent func
 	var pages []retainedPage
 	for i := range confirmed {
 		if s := &list[i]; len(s.jobs) > 0 && (commit == nil || !s.stored) {
-			pages = append(pages, c.firstRetainedPages(now, s.jobs)...)
+			pages = c.appendFirstRetained(now, pages, s.jobs)
 		}
 	}
 	cl := c.lock()

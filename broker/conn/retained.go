@@ -47,17 +47,14 @@ const (
 // SUBACK. The others follow later, so that the event loop is not blocked.
 const firstFilters = 16
 
-// firstRetainedPages reads the first retained messages of new subscriptions before SUBACK. Called without
+// appendFirstRetained reads the first retained messages of new subscriptions before SUBACK. Called without
 // the lock.
-func (c *Conn) firstRetainedPages(now time.Time, jobs []retainJob) (pages []retainedPage) {
-	if len(jobs) == 0 {
-		return nil
-	}
-	pages = make([]retainedPage, len(jobs))
+func (c *Conn) appendFirstRetained(now time.Time, pages []retainedPage, jobs []retainJob) []retainedPage {
+	pages = slices.Grow(pages, len(jobs))
 	for i, job := range jobs {
-		pages[i] = retainedPage{job: job, next: job.cursor, more: true}
+		pages = append(pages, retainedPage{job: job, next: job.cursor, more: true})
 		if i < firstFilters {
-			c.account().IfTimeLeft(func() { c.readRetainedPage(now, &pages[i], retainPage) }) // the tenant's other clients wait meanwhile
+			c.account().IfTimeLeft(func() { c.readRetainedPage(now, &pages[len(pages)-1], retainPage) }) // the tenant's other clients wait meanwhile
 		}
 	}
 	return pages

@@ -64,8 +64,7 @@ func (in *reader) checkFilters(now time.Time, on executor, slot session.Slot, p 
 			in.yieldLock(cl)
 		}
 		sub, code, err := in.conn.m.Check(f, p.SubscriptionID, true)
-		var e *mqtt.Error
-		if errors.As(err, &e) && e.Code == mqtt.ProtocolError {
+		if e, ok := errors.AsType[*mqtt.Error](err); ok && e.Code == mqtt.ProtocolError {
 			in.conn.fail(now, err)
 			in.conn.unlock(cl)
 			return

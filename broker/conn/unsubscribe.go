@@ -148,7 +148,9 @@ func (in *reader) finishRemoval(now time.Time, set *changeSet) {
 	if len(set.removed) == 0 {
 		return
 	}
-	in.flushes = append(in.flushes, in.conn.srv.Registry.HandOver(now, in.conn.client.Load(), true, set.unsent, &in.batch.Store))
+	if len(set.unsent) > 0 {
+		in.flushes = append(in.flushes, in.conn.srv.Registry.HandOver(now, in.conn.client.Load(), true, set.unsent, &in.batch.Store))
+	}
 	for _, group := range set.groups {
 		in.conn.client.Load().PassOn(group, true)
 	}

@@ -85,7 +85,7 @@ func ValidateFilter(filter string, maxDepth int) error {
 		var level string
 		level, rest, more = strings.Cut(rest, "/")
 		depth++
-		if len(level) > 1 && strings.ContainsAny(level, "+#") {
+		if len(level) > 1 && HasWildcard(level) {
 			return mqtt.Errorf(op, mqtt.TopicFilterInvalid, "%q has a wildcard that is not a whole level", filter)
 		}
 		if level == "#" && more {
@@ -143,4 +143,6 @@ func Overlap(a, b string) bool {
 }
 
 // HasWildcard reports whether a filter contains "+" or "#".
-func HasWildcard(filter string) bool { return strings.ContainsAny(filter, "+#") }
+func HasWildcard(filter string) bool {
+	return strings.IndexByte(filter, '+') >= 0 || strings.IndexByte(filter, '#') >= 0
+}
