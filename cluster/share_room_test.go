@@ -2,6 +2,8 @@ package cluster_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -405,5 +407,46 @@ func TestShare_BacklogDoesNotCirculate(t *testing.T) {
 		if got := scenario.ReceiveAll(t, slowMember(x, 1, "new")); len(got) != 30 {
 			t.Errorf("got %d of 30", len(got))
 		}
+	})
+}
+
+// TestShare_BacklogLeavesRoomForPublishers: it does not fill the queue of the next member, nor go to an offline member with QoS 0.
+func TestShare_BacklogLeavesRoomForPublishers(t *testing.T) {
+	scenario.ThreeNodes(t, "one node", clustertest.Options{Set: []string{"max_online_messages=50"}}, func(t *testing.T, x *clustertest.Nodes) {
+		ending, pub := slowMember(x, 1, "ending"), scenario.Publisher(x, 1)
+		scenario.PublishEach(t, pub, scenario.Numbers(70)[:50]...)
+		c, _ := x.Node(1).Connect(scenario.Persistent("qos0"))
+		c.Subscribe(mqtt.AtMostOnce, "$share/g/a")
+		c.Close()
+		other := slowMember(x, 1, "other")
+		scenario.Sleep(time.Second)
+		ending.Close()
+		scenario.Sleep(5 * time.Second)
+		scenario.PublishEach(t, pub, scenario.Numbers(70)[50:]...)
+		expectInAnyOrder(t, other, 70)
+	})
+}
+
+// TestShare_ForbiddenMemberMigrates: its previous node still forwards messages to it, and no longer knows its permissions.
+func TestShare_ForbiddenMemberMigrates(t *testing.T) {
+	acl := filepath.Join(t.TempDir(), "acl")
+	must(t, os.WriteFile(acl, []byte("topic #\nuser narrow\ntopic b\n"), 0o600))
+	o := clustertest.Options{Set: []string{"acl.format=mosquitto", "acl.acl_file=" + acl}}
+	scenario.ThreeNodes(t, "cut", o, func(t *testing.T, x *clustertest.Nodes) {
+		offlineMember(x, 1, "permitted")
+		pub, narrow := scenario.Publisher(x, 1), scenario.Persistent(scenario.CoordinatedBy(x.Node(1)))
+		narrow.Username, narrow.HasUsername = "narrow", true
+		c, _ := x.Node(1).Connect(narrow)
+		c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		scenario.Converge(x)
+		scenario.CutLink(x, 1, 3)
+		c = scenario.Reconnect(t, x.Node(2), narrow)
+		c.Close()
+		scenario.Sleep(1500 * time.Millisecond)
+		scenario.PublishEach(t, pub, scenario.Numbers(20)...)
+		scenario.Sleep(3 * time.Second)
+		x.Heal()
+		scenario.Sleep(10 * time.Second)
+		expectInAnyOrder(t, scenario.Reconnect(t, x.Node(1), scenario.Persistent("permitted")), 20)
 	})
 }

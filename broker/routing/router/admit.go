@@ -17,6 +17,9 @@ type Queue interface {
 	// Full returns the limit that a QoS 1 or 2 delivery would exceed, or DropNone. So many other sessions of its
 	// mountpoint get m, too. It does not keep m.
 	Full(m *mqtt.Message, d mqtt.Delivery, others int) mqtt.DropReason
+	// HasSpareRoom reports whether the queue is not Full and, if its client is connected, less than half full. The other half is for
+	// publishers, whose messages cannot wait.
+	HasSpareRoom(m *mqtt.Message, d mqtt.Delivery) bool
 	// HasMessages reports whether any message is queued or in flight.
 	HasMessages() bool
 	// Payer returns the principal that is charged for them.

@@ -287,7 +287,7 @@ func (r *Router) receivingMember(q search, g *subtrie.Group[Subscriber], pinned 
 		to, top = r.choose(q, g)
 	}
 	// The last member may have migrated to the sending node, or one there may have room.
-	if (top == noMember || top == cutOff) && hops < maxHops || top == wouldDrop && q.passedOn && hops < min(maxHops, 2*otherNodes(g)) {
+	if (top == noMember || top == cutOff) && hops < maxHops || top <= wouldDrop && q.passedOn && hops < min(maxHops, 2*otherNodes(g)) {
 		q.not = nil
 		to, top = r.choose(q, g)
 	}

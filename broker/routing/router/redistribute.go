@@ -152,7 +152,7 @@ func hasRoom(s Subscriber, m *mqtt.Message, d mqtt.Delivery) bool {
 	case HandoffSubscriber:
 		return s.HasRoom(m.Mountpoint)
 	case Queue:
-		return d.QoS == mqtt.AtMostOnce || s.Full(m, d, 0) == mqtt.DropNone
+		return d.QoS == mqtt.AtMostOnce || s.HasSpareRoom(m, d)
 	}
 	return true
 }

@@ -44,7 +44,8 @@ type search struct {
 type rank int
 
 const (
-	noMember rank = iota - 3
+	noMember     rank = iota - 4
+	keepsNothing      // for a message that is passed on: it would drop it, and waiting does not help
 	wouldDrop
 	cutOff // a node without a link, whose members end with their connections; the message waits in its handoff queue
 
@@ -72,6 +73,9 @@ func (r *Router) rank(q *search, g *subtrie.Group[Subscriber], x subtrie.Match[S
 		return noMember
 	}
 	if ready == full && q.passedOn || ready == offline && top < offline && !r.keeps(q.m, g, x) {
+		if q.passedOn && ready == offline && (r.shared(q.m, g, x).QoS == mqtt.AtMostOnce || !mayGetRoom(x.Subscriber)) {
+			return keepsNothing
+		}
 		return wouldDrop
 	}
 	return ready

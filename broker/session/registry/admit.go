@@ -43,6 +43,18 @@ func (c *Client) Deferring() bool {
 
 func (c *Client) whenFull() tenancy.WhenFull { return c.reg.Tenants.WhenFull(c.key.Mountpoint) }
 
+// hasQuota reports whether admit may have anything to check or reserve for a delivery.
+func (c *Client) hasQuota(d *mqtt.Delivery) bool {
+	if c.key.Mountpoint != "" || c.st.Confined || c.arriving() || c.whenFull() != tenancy.DropNew {
+		return true
+	}
+	room := int64(-1)
+	if d.Share != nil || c.st.Persistent() || c.st.Recorded() {
+		room, _ = c.reg.room()
+	}
+	return room >= 0
+}
+
 // admit reserves room for a message of a size in bytes, or returns why it must be dropped. Unless admitted is set, the
 // queue still applies its own limits.
 //
@@ -75,6 +87,17 @@ func (c *Client) admit(now time.Time, size int, d *mqtt.Delivery) (admitted bool
 		c.requestEviction(full)
 	}
 	return true, mqtt.DropNone
+}
+
+// HasSpareRoom implements router.Queue.
+func (c *Client) HasSpareRoom(m *mqtt.Message, d mqtt.Delivery) bool {
+	c.Lock()
+	defer c.Unlock()
+	if c.dead || c.forbids(m.Topic) { // it would not be queued
+		return true
+	}
+	n, bytes := c.st.Queued()
+	return c.full(m.Size(), d, false) == mqtt.DropNone && (!c.online || c.queueLimits().Fits(2*n, 2*bytes, m.Size()))
 }
 
 // HasMessages implements router.Queue.

@@ -228,7 +228,7 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 		return outcome{refused, m, mqtt.DropNoPermission}
 	case c.arriving() && d.QoS == mqtt.AtMostOnce:
 		return outcome{refused, m, mqtt.DropOffline}
-	case !admitted:
+	case !admitted && c.hasQuota(&d):
 		var full mqtt.DropReason
 		if admitted, full = c.admit(now, m.Size(), &d); full != mqtt.DropNone {
 			if m.Retain {

@@ -25,11 +25,12 @@ type endedBacklog struct {
 	Backlog session.Backlog
 	Bytes   int64 // at most
 	OfGroup bool  `json:",omitempty"` // it is a segment of groupBacklogs
+	Length  int   `json:",omitempty"` // of such a segment; approximate after a restart
 
-	name    string         // of the record
-	payer   mqtt.Principal // zero after a restart
-	awaited *mqtt.Share    // the group that had no room for the next page; may be nil
-	length  int            // limits the next page to about what has last found room; 0 = no limit
+	name      string         // of the record
+	payer     mqtt.Principal // zero after a restart
+	awaited   *mqtt.Share    // the group that had no room for the next page; may be nil
+	pageLimit int            // limits the next page to about what has last found room; 0 = no limit
 
 	memory, disk *ledger.Hold
 }
@@ -101,7 +102,9 @@ func (r *Registry) resumeEnded() {
 			return true
 		}
 		if _, running := r.ended.LoadOrStore(name, struct{}{}); !running {
-			go r.passOnEnded(x, func(n int) { r.Metrics.DeliveriesRestored.Inc(int64(n)) })
+			r.Metrics.DeliveriesRestored.Inc(int64(x.Length))
+			r.backlogs.messages.Add(int64(x.Length))
+			go r.passOnCounted(x)
 		}
 		return true
 	})
@@ -163,7 +166,7 @@ func (r *Registry) passEndedPage(c *Client, x *endedBacklog) (int, error) {
 	}
 	x.awaited = nil
 	next := x.Backlog
-	next.Messages = cmp.Or(x.length, next.Messages)
+	next.Messages = cmp.Or(x.pageLimit, next.Messages)
 	page, err := r.firstPage(x.queue(), next)
 	if err != nil || page == nil {
 		return 0, err
@@ -201,7 +204,7 @@ func (r *Registry) commitEndedPage(c *Client, x *endedBacklog, page, shared []mq
 	x.trim(page[:n], &b)
 	x.disk.Charge(x.Bytes - x.disk.Size())
 	if x.OfGroup {
-		x.length = 2*n + 1
+		x.pageLimit, x.Length = 2*n+1, max(0, x.Length-n)
 	}
 	if n == 0 {
 		x.awaited = page[0].Delivery.Share

@@ -35,13 +35,15 @@ type postponeFunc = func(mqtt.Queued, mqtt.Principal, *store.Batch) bool
 // segment is a part of a group's backlog. It has the record of an endedBacklog, which is what it is after a restart.
 type segment struct {
 	endedBacklog
-	length  int
 	commits sync.WaitGroup
 }
 
-// segmentDelay is how long a segment takes messages at least. It grows while segments follow each other, which paces
+// A segment takes messages for at least segmentDelay. That grows to longestSegmentDelay while segments follow each other, which paces
 // messages that another node keeps returning.
-const segmentDelay = 20 * time.Millisecond
+const (
+	segmentDelay        = 20 * time.Millisecond
+	longestSegmentDelay = 4 * time.Second
+)
 
 // Postpone adds a QoS 1 or 2 message of a share group to the group's backlog, in the commit of b, which must be submitted. It returns
 // false if the payer has no room for it. A client's lock may be held.
@@ -55,9 +57,10 @@ func (r *Registry) Postpone(it mqtt.Queued, payer mqtt.Principal, b *store.Batch
 	return true
 }
 
-// postponeIfFull calls Postpone for a QoS 1 or 2 message of a share group for which the session has no room yet. Called with the lock held.
-func (c *Client) postponeIfFull(m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
-	return d.Share != nil && d.QoS > mqtt.AtMostOnce && c.hasMessages() && c.full(m.Size(), d, false) != mqtt.DropNone &&
+// returnsToGroup calls Postpone for a QoS 1 or 2 message of a share group that was forwarded to the session, if that has no room for
+// it yet or may not receive it. The session's previous node knew neither. Called with the lock held.
+func (c *Client) returnsToGroup(m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
+	return d.Share != nil && d.QoS > mqtt.AtMostOnce && (c.forbids(m.Topic) || c.hasMessages() && c.full(m.Size(), d, false) != mqtt.DropNone) &&
 		c.reg.Postpone(mqtt.Queued{Message: m, Delivery: d}, c.payer, b)
 }
 
@@ -78,11 +81,11 @@ func (r *Registry) addToBacklog(it mqtt.Queued, payer mqtt.Principal, b *store.B
 	if !running {
 		go r.passOnGroup(key)
 	}
-	s.length++
+	s.Length++
 	g.messages.Add(1)
 	s.Bytes += int64(it.Message.Size())
 	s.disk.Charge(int64(it.Message.Size()))
-	it = mqtt.Queued{Number: uint64(s.length), Message: it.Message, Delivery: mqtt.Delivery{QoS: it.Delivery.QoS, Share: it.Delivery.Share}}
+	it = mqtt.Queued{Number: uint64(s.Length), Message: it.Message, Delivery: mqtt.Delivery{QoS: it.Delivery.QoS, Share: it.Delivery.Share}}
 	b.AddSession(&store.Session{Key: s.queue(), Expiry: store.Forever}) // any batch may be the first
 	b.Add(store.Op{Kind: store.Append, Key: s.queue(), Entry: store.Entry{Queued: it}})
 	s.save(b)
@@ -120,23 +123,30 @@ func (g *groupBacklogs) seal(key backlogKey) *segment {
 // passOnGroup gives the backlog of a group to its members, as fast as they take it.
 func (r *Registry) passOnGroup(key backlogKey) {
 	var pauses retry.Backoff
-	for retry.SleepUnless(r.closed, pauses.Next(segmentDelay, time.Second)) {
+	for retry.SleepUnless(r.closed, pauses.Next(segmentDelay, longestSegmentDelay)) {
 		s := r.backlogs.seal(key)
 		if s == nil {
 			return
 		}
 		s.commits.Wait()
-		count := func(n int) {
-			s.length -= n
-			r.backlogs.messages.Add(-int64(n))
-		}
-		r.passOnEnded(&s.endedBacklog, count)
-		r.Metrics.DeliveriesHandedOver.Inc(int64(s.length)) // after a failure, to the next incarnation
-		count(s.length)
+		r.passOnCounted(&s.endedBacklog)
 	}
 }
 
-// Postponed returns the number of messages in the backlogs of share groups, without those from before a restart.
+// passOnCounted is passOnEnded for a backlog whose Length counts in Postponed. Further messages count as restored.
+func (r *Registry) passOnCounted(x *endedBacklog) {
+	left := int64(x.Length)
+	r.passOnEnded(x, func(n int) {
+		counted := min(left, int64(n))
+		left -= counted
+		r.backlogs.messages.Add(-counted)
+		r.Metrics.DeliveriesRestored.Inc(int64(n) - counted)
+	})
+	r.backlogs.messages.Add(-left)
+	r.Metrics.DeliveriesHandedOver.Inc(left) // after a failure, to the next incarnation
+}
+
+// Postponed returns the number of messages in the backlogs of share groups.
 func (r *Registry) Postponed() int64 { return r.backlogs.messages.Load() }
 
 // ofFirstGroup cuts a page of a segment before the first message for another group. The messages that find no room are then its last ones.

@@ -416,7 +416,7 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 		if !is {
 			return
 		}
-		if c.postponeIfFull(m, d, b) {
+		if c.returnsToGroup(m, d, b) {
 			v.r.Metrics.DeliveriesMade.Inc(1)
 			return
 		}

@@ -312,16 +312,12 @@ func (r *Registry) Takers(mountpoint string, share mqtt.Share, permanently bool)
 	if r.Members == nil {
 		return false, false
 	}
-	room := 1
-	if permanently { // what does not fit cannot stay where it is
-		room = session.LoadPage
-	}
 	for _, c := range r.Members(mountpoint, share) {
 		c.Lock()
 		if c.online && !c.dead {
 			n, bytes := c.st.Queued()
 			short := n < session.LoadPage && bytes < session.LoadBytes || permanently && c.st.Recorded()
-			connected, ready = true, ready || n == 0 || short && c.conn.HasRoom(room)
+			connected, ready = true, ready || n == 0 || short && c.conn.HasRoom(1)
 		}
 		c.Unlock()
 	}
