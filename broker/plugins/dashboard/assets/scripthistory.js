@@ -71,6 +71,7 @@ function merged(list, nodeCount) {
     let v = versions.find((v) => v.hash === row.hash && !v.nodes.includes(row.node));
     if (!v) versions.push((v = { ...row, nodes: [], currentOn: [] }));
     v.nodes.push(row.node);
+    if (row.time > v.time) v.time = row.time; // a node that had the version already has not deployed it again
     if (row.current) v.currentOn.push(row.node);
     v.current = v.currentOn.length >= nodeCount;
   }
