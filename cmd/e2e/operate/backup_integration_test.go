@@ -147,7 +147,7 @@ func (s *deployment) checkFiles(from, to string) {
 
 // recordsNotRestored matches the records about other members (see package format), of replication, and of Node.SaveState.
 // A restored node also begins a new partition of each stream, and renames its wills, which their kind checks.
-var recordsNotRestored = regexp.MustCompile(`^record "(i"|[cgGhHjlmpW]|replica/mark"|N(bridge\.|probe|\\x00log ))`)
+var recordsNotRestored = regexp.MustCompile(`^record "(i"|[cgGhHjlmMpW]|replica/mark"|N(bridge\.|probe|\\x00log ))`)
 
 // compareStores checks that a restored store has all that the backup has.
 func (s *deployment) compareStores(backup, data string) {
