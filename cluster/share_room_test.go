@@ -430,23 +430,23 @@ func TestShare_BacklogLeavesRoomForPublishers(t *testing.T) {
 // TestShare_ForbiddenMemberMigrates: its previous node still forwards messages to it, and no longer knows its permissions.
 func TestShare_ForbiddenMemberMigrates(t *testing.T) {
 	acl := filepath.Join(t.TempDir(), "acl")
-	must(t, os.WriteFile(acl, []byte("topic #\nuser narrow\ntopic b\n"), 0o600))
+	must(t, os.WriteFile(acl, []byte("topic write a\npattern read %c\n"), 0o600))
 	o := clustertest.Options{Set: []string{"acl.format=mosquitto", "acl.acl_file=" + acl}}
 	scenario.ThreeNodes(t, "cut", o, func(t *testing.T, x *clustertest.Nodes) {
-		offlineMember(x, 1, "permitted")
+		offlineMember(x, 1, "a")
 		pub, narrow := scenario.Publisher(x, 1), scenario.Persistent(scenario.CoordinatedBy(x.Node(1)))
-		narrow.Username, narrow.HasUsername = "narrow", true
 		c, _ := x.Node(1).Connect(narrow)
 		c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 		scenario.Converge(x)
 		scenario.CutLink(x, 1, 3)
 		c = scenario.Reconnect(t, x.Node(2), narrow)
-		c.Close()
-		scenario.Sleep(1500 * time.Millisecond)
-		scenario.PublishEach(t, pub, scenario.Numbers(20)...)
+		for i, text := range scenario.Numbers(20) { // together, so that they do not all meet the same turn of the round robin
+			pub.Send(&packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, PacketID: uint16(i + 1), Payload: []byte(text)})
+		}
 		scenario.Sleep(3 * time.Second)
 		x.Heal()
 		scenario.Sleep(10 * time.Second)
-		expectInAnyOrder(t, scenario.Reconnect(t, x.Node(1), scenario.Persistent("permitted")), 20)
+		scenario.Expect(t, c)
+		expectInAnyOrder(t, scenario.Reconnect(t, x.Node(1), scenario.Persistent("a")), 20)
 	})
 }

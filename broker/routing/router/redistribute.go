@@ -103,7 +103,11 @@ func (r *Router) nextMember(q search, g *subtrie.Group[Subscriber], x *redistrib
 			x.to, x.rank, x.repeats = to, top, g.Members.Len()/visitsPerMessage
 		}
 	}
-	to = r.permittedMember(q.m, g, to, q.not, firstHop(r.Policy()))
+	hops := firstHop(r.Policy())
+	if permanently { // as above, another node is better than a drop
+		hops = 0
+	}
+	to = r.permittedMember(q.m, g, to, q.not, hops)
 	if s, restricted := to.Subscriber.(Restricted); restricted && r.filtered.Load() && !s.MayReceive(q.m.Topic) {
 		return to, false
 	}

@@ -198,9 +198,13 @@ func (r *Registry) commitEndedPage(c *Client, x *endedBacklog, page, shared []mq
 	if x.OfGroup {
 		postpone = func(mqtt.Queued, mqtt.Principal, *store.Batch) bool { n--; return true }
 	}
+	why := mqtt.DropSessionEnded
+	if x.OfGroup && r.Chain().FiltersDeliveries() && len(r.Members(x.Session.Mountpoint, *page[0].Delivery.Share)) > 0 {
+		why = mqtt.DropNoPermission // nothing else keeps a message from all members
+	}
 	var b store.Batch
 	x.disk.Release(x.disk.Size() - x.bytesWithout(page)) // first, so that the other members have the room
-	flush := r.handOverOrDrop(time.Now(), c, postpone, shared, mqtt.DropSessionEnded, &b)
+	flush := r.handOverOrDrop(time.Now(), c, postpone, shared, why, &b)
 	x.trim(page[:n], &b)
 	x.disk.Charge(x.Bytes - x.disk.Size())
 	if x.OfGroup {
