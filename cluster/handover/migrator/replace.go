@@ -190,7 +190,7 @@ func (w *worker) surrender(old table.Ownership) {
 	m.Drain(w.session.name, old.Facts, rec.Subscriptions, func() { w.migrations.Withdraw(w.session.key) })
 	m.node.Router.Barrier()
 	if m.node.Registry.Tenants.Of(w.session.key.Mountpoint) != nil && w.migrations.Extent(w.session.key).AllBytes > smallQueue {
-		defer m.copying.Await(w.session.lane(m.node.Self), largeQueues)()
+		defer m.copying.Await(w.session.lane(winner.Node), largeQueues)()
 	}
 	after := uint64(0)
 	for {
@@ -199,8 +199,8 @@ func (w *worker) surrender(old table.Ownership) {
 			return
 		}
 		err := m.transfers.Each(w.session.key, after, upTo, func(p *transfer.Page) error {
-			if err := m.awaitRoom(w.session.name, old.Generation); err != nil {
-				return err
+			if len(p.Entries) > 0 && m.awaitRoom(w.session.name, old.Generation) != nil {
+				return m.node.Context.Err()
 			}
 			for _, e := range p.Entries {
 				w.batch.Add(store.Op{Kind: store.Complete, Key: w.session.key, Entry: e})
