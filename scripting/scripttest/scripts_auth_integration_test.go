@@ -157,11 +157,14 @@ func checkSQL(t *testing.T, name string, server *dbtest.Server, hashes map[strin
 		t.Helper()
 		admin.Passes(fmt.Sprintf(`%[1]s.ensure_pool({}) %[1]s.execute("pool_%[1]s", %q)`, name, statement))
 	}
+	var settings []string
+	if name == "mysql" && hashes["password"] == "" { // as the header says for MySQL 8
+		source, settings = strings.ReplaceAll(source, "PASSWORD('password')", "SHA2('password', 256)"), []string{"password_hash_method=sha256"}
+	}
 	execute("DROP TABLE IF EXISTS vmq_auth_acl")
 	for _, statement := range regexp.MustCompile(`(CREATE|INSERT) [^;]+`).FindAllString(source, -1) {
 		execute(strings.ReplaceAll(statement, "\n--", "\n"))
 	}
-	settings := regexp.MustCompile(`password_hash_method = \w+`).FindAllString(source, -1)
 	r := start(t, "auth/"+name+".lua", map[string]lualib.Database{name: openSQL(t, name, server, settings...)})
 	c := client("client", "user", mqtt.V5)
 	r.expect(r.register(c, "password"), "ok")

@@ -10,10 +10,10 @@
 --     CONSTRAINT vmq_auth_acl_primary_key PRIMARY KEY (mountpoint, client_id, username)
 --   );
 --   INSERT INTO vmq_auth_acl VALUES
---     ('', 'client', 'user', SHA2('password', 256), '[{"pattern": "a/b/c"}]', '[{"pattern": "c/b/#"}]');
+--     ('', 'client', 'user', PASSWORD('password'), '[{"pattern": "a/b/c"}]', '[{"pattern": "c/b/#"}]');
 --
--- Server and hash function are those of script.mysql.*. This row needs
--- script.mysql.password_hash_method = sha256. The default is PASSWORD(), as in
--- VerneMQ, which only MariaDB and MySQL before version 8 have.
+-- Server and hash function are those of script.mysql.*. MySQL 8 has no PASSWORD any
+-- longer: there write SHA2('password', 256) and set
+-- script.mysql.password_hash_method = sha256.
 
 hooks = require "auth/mysql_commons"(mysql, "auth_mysql")
