@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
@@ -448,5 +449,26 @@ func TestShare_ForbiddenMemberMigrates(t *testing.T) {
 		scenario.Sleep(10 * time.Second)
 		scenario.Expect(t, c)
 		expectInAnyOrder(t, scenario.Reconnect(t, x.Node(1), scenario.Persistent("a")), 20)
+	})
+}
+
+// TestShare_MemberConnectsDuringTheCommit: it was offline when it was chosen, and cannot be sent the message before that is submitted.
+func TestShare_MemberConnectsDuringTheCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		connected := make(chan struct{})
+		x := clustertest.Open(t, 1, clustertest.Options{Disk: func(b *store.Batch) {
+			if hasOp(b, store.Append, "other") {
+				<-connected
+			}
+		}})
+		offlineMember(x, 1, "other")
+		slowMember(x, 1, "ending")
+		scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(3)...)
+		go endSession(x.Node(1), "ending")
+		synctest.Wait()
+		other := scenario.Reconnect(t, x.Node(1), scenario.Persistent("other"))
+		synctest.Wait()
+		close(connected)
+		expectInAnyOrder(t, other, 3)
 	})
 }

@@ -202,7 +202,8 @@ const (
 	dirtyConnection                    // a flush is pending already
 	refused                            // dropped because the queue is full
 	offline
-	expected // the session, which is migrating here, has or will get the message
+	offlineInMemory // needs a flush: a client that connects before the batch is submitted finds the message held
+	expected        // the session, which is migrating here, has or will get the message
 )
 
 // outcome is the destination of a delivery, and the message that was dropped for it.
@@ -270,6 +271,8 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 	to := offline
 	if reason != mqtt.DropNone && out.Number == it.Number {
 		to = refused
+	} else if d.Share != nil || c.limits().LIFO { // see session.State.PushOffline
+		to = offlineInMemory
 	}
 	return outcome{to, out.Message, reason}
 }

@@ -83,10 +83,10 @@ func (c *Client) delivered(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *s
 	if o.reason != mqtt.DropNone {
 		c.reg.Dropped(c.key, o.lost, o.reason)
 	}
-	if o.to == offline {
+	if o.to == offline || o.to == offlineInMemory {
 		c.reg.Chain().OnOfflineMessage(c.key, d, m)
 	}
-	return false
+	return o.to == offlineInMemory
 }
 
 // Readiness returns how soon the client can be sent a message.
