@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 )
 
 // Backoff is the state of one series of attempts. The zero value is at its beginning. Not safe for concurrent use.

@@ -1,5 +1,5 @@
 // Package prometheus serves /metrics: the metrics of the catalogue through Prometheus' client
-// library. Requests for OpenMetrics get the text format 0.0.4: in OpenMetrics all counters end in
+// library. Requests for OpenMetrics get the text format: in OpenMetrics all counters end in
 // _total, so that Prometheus, which asks for OpenMetrics, would store other names than
 // the page shows.
 //
@@ -13,6 +13,6 @@
 //
 // Only plugin.go depends on the broker; the handler reads a metric.Snapshot.
 //
-// Spec: Prometheus exposition formats, text format 0.0.4.
+// Spec: Prometheus exposition formats, text formats 0.0.4 and 1.0.0.
 // Read first: handler.go, then collector.go.
 package prometheus

@@ -57,7 +57,6 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s := h.from.Snapshot(h.now())
 	head := w.Header()
 	head.Set("Cache-Control", "no-store")
-	head.Set("Vary", "Accept, Accept-Encoding")
 	head.Set("X-LuneMQ-Snapshot", strconv.FormatUint(s.Number, 10))
 	r = r.Clone(r.Context()) // codings are case-insensitive (RFC 9110 §8.4.1), but not for promhttp
 	r.Header.Set("Accept-Encoding", strings.ToLower(strings.Join(r.Header.Values("Accept-Encoding"), ",")))

@@ -17,6 +17,9 @@ type fetchLimiter struct {
 	inner kgo.Decompressor
 	limit int64        // bytes for one batch; a fetch ends with the batch that exceeds a quarter of this
 	used  atomic.Int64 // since the last response of any server
+
+	cut     atomic.Bool                      // a fetch has ended with errFetchFull since the last call of pause
+	backoff func(failures int) time.Duration // the default of the client
 }
 
 // errFetchFull is retriable, so the client fetches the remaining batches again.
@@ -28,7 +31,22 @@ func newFetchLimiter(limit int) (*fetchLimiter, error) {
 		return nil, err
 	}
 	defer idle.Close()
-	return &fetchLimiter{inner: idle.OptValue(kgo.WithDecompressor).(kgo.Decompressor), limit: int64(limit)}, nil
+	return &fetchLimiter{inner: idle.OptValue(kgo.WithDecompressor).(kgo.Decompressor), limit: int64(limit),
+		backoff: idle.OptValue(kgo.RetryBackoffFn).(func(int) time.Duration)}, nil
+}
+
+// options returns the options that make a client use the limiter, followed by more.
+func (l *fetchLimiter) options(more ...kgo.Opt) []kgo.Opt {
+	return append([]kgo.Opt{kgo.WithDecompressor(l), kgo.WithHooks(l), kgo.RetryBackoffFn(l.pause)}, more...)
+}
+
+// pause returns the time until the client's next attempt. The client takes errFetchFull for a failure, and would read a backlog with
+// five seconds between fetches.
+func (l *fetchLimiter) pause(failures int) time.Duration {
+	if l.cut.Swap(false) {
+		return 0
+	}
+	return l.backoff(failures)
 }
 
 // OnBrokerRead implements kgo.HookBrokerRead.
@@ -41,6 +59,7 @@ func (l *fetchLimiter) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _
 // Decompress implements kgo.Decompressor.
 func (l *fetchLimiter) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	if l.used.Load() > l.limit/4 {
+		l.cut.Store(true)
 		return nil, errFetchFull
 	}
 	records, err := l.inner.Decompress(src, codec)

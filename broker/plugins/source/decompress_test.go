@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -20,7 +21,8 @@ func limitedPoll(t *testing.T, server *kafkatest.Cluster) func() kgo.Fetches {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(server.Address), kgo.ConsumeTopics("a"), kgo.WithDecompressor(limiter), kgo.WithHooks(limiter))
+	limiter.backoff = func(int) time.Duration { return time.Hour } // a full fetch is no failure
+	client, err := kgo.NewClient(limiter.options(kgo.SeedBrokers(server.Address), kgo.ConsumeTopics("a"))...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -100,12 +100,11 @@ func (m *member) consume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	client, err := kafka.NewClient(s.server, kgo.WithContext(lasting), kgo.ConsumerGroup(s.group), kgo.ConsumeTopics(s.topics...),
+	client, err := kafka.NewClient(s.server, limiter.options(kgo.WithContext(lasting), kgo.ConsumerGroup(s.group), kgo.ConsumeTopics(s.topics...),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.SessionTimeout(sessionTimeout), kgo.RequestRetries(3),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxBytes(1<<20),
-		kgo.WithDecompressor(limiter), kgo.WithHooks(limiter),
 		kgo.DisableFetchSessions(), // so that each partition is the first of a fetch in turn
-		kgo.FetchMaxWait(time.Second), kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { join() }))
+		kgo.FetchMaxWait(time.Second), kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { join() }))...)
 	if err != nil {
 		return err
 	}

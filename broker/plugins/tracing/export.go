@@ -24,7 +24,7 @@ import (
 // are not sent to tracing.endpoint, which an API key can change.
 func connect(ctx context.Context, to collector) (sdktrace.SpanExporter, error) {
 	var viaGRPC []otlptracegrpc.Option
-	var viaHTTP []otlptracehttp.Option
+	viaHTTP := []otlptracehttp.Option{otlptracehttp.WithEncoding(otlptracehttp.EncodingProtobuf)} // whatever the environment says
 	switch {
 	case to.endpoint != "":
 		base := strings.TrimSuffix(strings.TrimSuffix(to.endpoint, "/"), "/v1/traces")
