@@ -218,7 +218,32 @@ func TestShare_HandoffQueueIsShort(t *testing.T) {
 	})
 }
 
-// TestShare_BacklogOfAnAbsentNodeIsPaced is the same for a member whose node is down.
+// TestShare_OfflineQueueStaysForASlowMember: the queue of an offline member is not copied to the group's backlog while the connected
+// member is half full.
+func TestShare_OfflineQueueStaysForASlowMember(t *testing.T) {
+	const count = 6 * session.LoadPage
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 1, "max_online_messages=100", "max_inflight_messages=10")
+		offlineMember(x, 1, "offline")
+		scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(count)...)
+		slow, _ := x.Node(1).Connect(scenario.Persistent("slow"))
+		slow.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		scenario.Sleep(30 * time.Second)
+		if n := x.Node(1).Registry.Postponed(); n > 2*session.LoadPage {
+			t.Errorf("the backlog has %d of %d messages", n, count)
+		}
+		got := 0
+		for i := 0; i < 100 && got < count; i++ {
+			got += len(scenario.ReceiveAll(t, slow))
+			scenario.Sleep(time.Second)
+		}
+		if got != count {
+			t.Errorf("got %d of %d", got, count)
+		}
+	})
+}
+
+// TestShare_BacklogOfAnAbsentNodeIsPaced: the messages wait for room in the same way for a member whose node is down.
 func TestShare_BacklogOfAnAbsentNodeIsPaced(t *testing.T) {
 	const count = 8 * session.LoadPage
 	o := clustertest.Options{Set: []string{fmt.Sprint("max_online_messages=", 3*session.LoadPage)}}

@@ -96,8 +96,13 @@ func (c *Client) HasSpareRoom(m *mqtt.Message, d mqtt.Delivery) bool {
 	if c.dead || c.forbids(m.Topic) { // it would not be queued
 		return true
 	}
+	return c.full(m.Size(), d, false) == mqtt.DropNone && (!c.online || c.belowHalf(m.Size()))
+}
+
+// belowHalf reports whether a message of so many bytes would fit if the queue were twice as long. Called with the lock held.
+func (c *Client) belowHalf(size int) bool {
 	n, bytes := c.st.Queued()
-	return c.full(m.Size(), d, false) == mqtt.DropNone && (!c.online || c.queueLimits().Fits(2*n, 2*bytes, m.Size()))
+	return c.queueLimits().Fits(2*n, 2*bytes, size)
 }
 
 // HasMessages implements router.Queue.

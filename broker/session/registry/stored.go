@@ -316,7 +316,7 @@ func (r *Registry) Takers(mountpoint string, share mqtt.Share, permanently bool)
 		c.Lock()
 		if c.online && !c.dead {
 			n, bytes := c.st.Queued()
-			short := n < session.LoadPage && bytes < session.LoadBytes || permanently && c.st.Recorded()
+			short := n < session.LoadPage && bytes < session.LoadBytes && (permanently || c.belowHalf(1)) || permanently && c.st.Recorded()
 			connected, ready = true, ready || n == 0 || short && c.conn.HasRoom(1)
 		}
 		c.Unlock()
