@@ -3,10 +3,13 @@ package cluster_test
 import (
 	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -42,6 +45,60 @@ func TestRefuse_AcrossNodes(t *testing.T) {
 			scenario.Expect(t, c, "x")
 			scenario.ExpectAtRest(t, x, 2)
 		})
+	}
+}
+
+// TestRefuse_AtSpillLimit: publishers are refused before the handoff queue drops a message, also when many of them wait for a
+// link that has just fallen silent.
+func TestRefuse_AtSpillLimit(t *testing.T) {
+	for _, tenant := range []string{"", "acme"} {
+		for _, filter := range []string{"b", "$share/g/b"} {
+			for _, qos := range []mqtt.QoS{mqtt.AtLeastOnce, mqtt.ExactlyOnce} {
+				t.Run(fmt.Sprint(tenant, " ", filter, " ", qos), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { refuseAtSpillLimit(t, tenant, filter, qos) })
+				})
+			}
+		}
+	}
+}
+
+func refuseAtSpillLimit(t *testing.T, tenant, filter string, qos mqtt.QoS) {
+	x, _, beta := twoTenants(t, "cluster.spill_limit=1MB", "queue_when_full=refuse")
+	sub, _ := x.Node(2).Connect(scenario.Persistent(tenant + "-sub"))
+	sub.Subscribe(qos, filter)
+	var publishers []*brokertest.Client
+	for i := range 30 {
+		c, _ := x.Node(1).Connect(packet.Connect{ClientID: fmt.Sprint(tenant, "-", i), CleanStart: true})
+		publishers = append(publishers, c)
+	}
+	scenario.Converge(x)
+	x.Cut(1, 2)
+	p := packet.Publish{Topic: "b", QoS: qos, Payload: make([]byte, 50_000)}
+	var accepted atomic.Int32
+	var all sync.WaitGroup
+	for _, c := range publishers {
+		all.Go(func() {
+			for range 2 {
+				if code := c.Publish(p); code == mqtt.Success {
+					accepted.Add(1)
+				} else if code != mqtt.QuotaExceeded {
+					t.Error(code)
+				}
+			}
+		})
+		scenario.Sleep(time.Millisecond) // each of those that find the last room at the same moment would be accepted
+	}
+	all.Wait()
+	scenario.PublishEach(t, beta.pub, "1", "2")
+	x.Heal()
+	scenario.Converge(x)
+	scenario.Expect(t, beta.sub, "1", "2")
+	if got := len(scenario.ReceiveAll(t, sub)); got != int(accepted.Load()) || got < 14 || got > 20 {
+		t.Errorf("%d messages were acknowledged, and %d delivered", accepted.Load(), got)
+	}
+	p.Payload = make([]byte, 2<<20)
+	if code := publishers[0].Publish(p); code != mqtt.Success || len(scenario.ReceiveAll(t, sub)) != 1 {
+		t.Errorf("a large message is not delivered over an idle link: %v", code)
 	}
 }
 

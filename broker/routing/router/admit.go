@@ -24,21 +24,29 @@ type Queue interface {
 	HasMessages() bool
 	// Payer returns the principal that is charged for them.
 	Payer() mqtt.Principal
-	// DeliverAdmitted is Deliver for a message that Full has found room for, even if that is gone meanwhile.
+	admitter
+}
+
+// admitter is a Subscriber that Admit asks for room.
+type admitter interface {
+	// DeliverAdmitted is Deliver for a QoS 1 or 2 message for which there was room, even if that is gone meanwhile.
 	DeliverAdmitted(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (flush bool)
 }
 
 // FullError is the error of Admit.
 type FullError struct {
-	Node     string // the other node that has the subscriber; if "", the other fields are set
-	ClientID string
-	Reason   mqtt.DropReason
+	Node     string          // the other node that has the subscriber, or ""
+	ClientID string          // of a subscriber on this node
+	Reason   mqtt.DropReason // DropNone for a queue on another node
 }
 
 // Error implements error.
 func (e *FullError) Error() string {
 	what := fmt.Sprintf("the queue of the subscriber %q has reached max_queue_bytes, max_online_messages or max_offline_messages", e.ClientID)
 	switch {
+	case e.Reason == mqtt.DropLinkFull:
+		return "the handoff queue for the node " + e.Node + " is near cluster.spill_limit or the tenant's share of it, and queue_when_full is " +
+			"refuse: bring that node back, remove it, or raise the limit"
 	case e.Node != "":
 		what = "the queue of a subscriber on the node " + e.Node + " is full"
 	case e.Reason == mqtt.DropTenantFull:
@@ -49,19 +57,20 @@ func (e *FullError) Error() string {
 	return what + ", and queue_when_full is refuse: let subscribers catch up, delete abandoned sessions, or raise the limit"
 }
 
-// Admit returns a *FullError if a subscriber has no room for m with QoS 1 or 2. In a share group that is the member whose
-// turn it is. Otherwise m must be the next message that is published with b, alone; no queue of this node then drops it
-// for lack of room.
+// Admit returns a *FullError if a subscriber, or the handoff queue for its node, has no room for m with QoS 1 or 2. In a share group
+// that is the member whose turn it is. Otherwise m must be the next message that is published with b, alone; no queue of this node
+// then drops it for lack of room.
 func (r *Router) Admit(m *mqtt.Message, b *Batch) error {
 	r.match(m, b)
-	others := 0
+	others, forwarded := 0, map[Subscriber]int{}
 	check := func(s Subscriber, d mqtt.Delivery) error {
 		if d.QoS == mqtt.AtMostOnce {
 			return nil
 		}
 		q, local := s.(Queue)
 		if !local {
-			return r.fullNodes.refuses(s, m, d.Share)
+			forwarded[s]++
+			return r.admitRemote(s, m, d, forwarded[s])
 		}
 		if why := q.Full(m, d, others); why != mqtt.DropNone {
 			return &FullError{ClientID: s.Key().ClientID, Reason: why}
@@ -95,6 +104,18 @@ func (r *Router) Admit(m *mqtt.Message, b *Batch) error {
 	}
 	b.admission = admission{true, members}
 	return nil
+}
+
+// admitRemote is the check of Admit for the nth delivery of m to a subscriber that is no Queue.
+func (r *Router) admitRemote(s Subscriber, m *mqtt.Message, d mqtt.Delivery, n int) error {
+	node, ok := s.(HandoffSubscriber)
+	if !ok {
+		return nil
+	}
+	if d.Persistent && !node.Fits(m, d, n) {
+		return &FullError{Node: node.Node(), Reason: mqtt.DropLinkFull}
+	}
+	return r.fullNodes.refuses(node, m, d.Share)
 }
 
 // admission is the result of Admit for the next message of a batch.
@@ -140,10 +161,9 @@ func (r *Router) SetFull(node string, full map[string][]mqtt.Share, until time.T
 }
 
 // refuses returns a *FullError if another node has no room for m. share is nil for its subscriptions that are not shared.
-func (f *fullNodes) refuses(to Subscriber, m *mqtt.Message, share *mqtt.Share) error {
+func (f *fullNodes) refuses(peer HandoffSubscriber, m *mqtt.Message, share *mqtt.Share) error {
 	all := f.byName.Load()
-	peer, named := to.(interface{ Node() string })
-	if all == nil || len(*all) == 0 || !named {
+	if all == nil || len(*all) == 0 {
 		return nil
 	}
 	x, full := (*all)[peer.Node()]

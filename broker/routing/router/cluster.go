@@ -79,11 +79,16 @@ func (n *cluster) unsubscribe(r *Router, mountpoint string, of mqtt.Share, s Sub
 // HandoffSubscriber is a subscriber that can store a QoS 1 or 2 delivery in a handoff queue before sending
 // it: another node.
 type HandoffSubscriber interface {
+	// Node returns the name of the node.
+	Node() string
 	// DeliverViaHandoff adds the delivery to b, after earlier ones of the same QoS. A QoS 2 delivery is sent
 	// once b is committed. It does not block.
 	DeliverViaHandoff(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch)
 	// HasRoom reports whether the handoff queue is far from its limit for a mountpoint.
 	HasRoom(mountpoint string) bool
+	// Fits reports whether the handoff queue could take n QoS 1 or 2 deliveries of m that are like d. It does not keep m.
+	Fits(m *mqtt.Message, d mqtt.Delivery, n int) bool
+	admitter
 }
 
 // PublishViaHandoff is Publish for a message that no client sends again after a crash, such as a will:

@@ -212,7 +212,7 @@ func (b *Batch) deliver(now time.Time, burst *packet.Burst, s Subscriber, d mqtt
 		return burst.Count
 	}
 	if b.admission.granted && d.QoS > mqtt.AtMostOnce {
-		if q, local := s.(Queue); local {
+		if q, ok := s.(admitter); ok {
 			if q.DeliverAdmitted(now, burst.Message(0), d, &b.Store) {
 				b.AddFlush(s)
 			}

@@ -72,7 +72,7 @@ type storedChannel struct {
 func (p *Peer) addChannel(mountpoint string, stored *storedChannel) *channel {
 	n, payer := p.node, ledger.Mountpoint(mountpoint)
 	limits := stream.Config{SpillAfter: n.Config.SpillAfter, SpillLimit: int64(n.Config.SpillLimit), Numbers: &p.numbers,
-		Log: p.pools.handoff.Hold(payer), Essential: func(x any) bool { return addressOf(x.(*outgoing).d.Share).Kind == Control }}
+		Log: p.pools.handoff.Hold(payer), Essential: func(x any) bool { return x.(*outgoing).essential() }}
 	if mountpoint != "" {
 		limits.Queue = p.pools.unsent.Hold(payer)
 		limits.Overhead = func(x any) int { return x.(*outgoing).overhead() }

@@ -219,9 +219,7 @@ func (p *Peer) Status() Status {
 
 // HasRoom reports whether a mountpoint has used at most half of what it can have of the handoff queue.
 func (p *Peer) HasRoom(mountpoint string) bool {
-	payer := ledger.Mountpoint(mountpoint)
-	more := max(leastWindow, p.pools.handoff.UsedBy(payer))
-	return p.pools.handoff.Check(payer, more) == nil && p.pools.handoff.CheckMargin(mountpoint, more) == nil
+	return p.handoffTakes(mountpoint, max(leastWindow, p.pools.handoff.UsedBy(ledger.Mountpoint(mountpoint))))
 }
 
 // Flush implements router.Subscriber.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -22,6 +23,7 @@ type outgoing struct {
 	awaited  func(error) // releases the publisher; nil = it does not wait
 	released atomic.Bool // awaited was called
 	admitted bool        // the publisher waits, and the disk had space when it began to
+	reserved bool        // Fits has found room for it, so the limits of the handoff queue do not apply
 }
 
 type item = stream.Item[*outgoing]
@@ -37,6 +39,9 @@ func (x *outgoing) overhead() int {
 	}
 	return n
 }
+
+// essential reports whether the handoff queue takes the delivery whatever its limits.
+func (x *outgoing) essential() bool { return x.reserved || addressOf(x.d.Share).Kind == Control }
 
 // release lets the publisher continue. Further calls do nothing.
 func (x *outgoing) release(err error) {
@@ -75,6 +80,37 @@ func (p *Peer) Deliver(now time.Time, run *packet.Burst, d mqtt.Delivery, _ mqtt
 	if run.Count > 1 && isPlain(run) && d.QoS == mqtt.AtMostOnce && d.Share == nil {
 		return run.Count, p.deliverBurst(run, d)
 	}
+	return run.Count, p.deliverEach(now, run, d, false, b)
+}
+
+// spareDivisor gives the part of a mountpoint's handoff queue that Fits leaves to messages without a publisher to refuse, such as wills.
+const spareDivisor = 8
+
+// Fits implements router.HandoffSubscriber. Messages that are only on the link count too, because they may be spilled. An empty
+// queue takes one message of any size, as the link would.
+func (p *Peer) Fits(m *mqtt.Message, d mqtt.Delivery, n int) bool {
+	p.mu.Lock()
+	queued, logged := p.channelLocked(m.Mountpoint).out.Charges()
+	p.mu.Unlock()
+	size := m.Size()
+	if m.Mountpoint != "" {
+		size += (&outgoing{m: m, d: d}).overhead()
+	}
+	return queued == 0 && n == 1 || p.handoffTakes(m.Mountpoint, queued-logged+queued/spareDivisor+int64(n)*int64(size))
+}
+
+// handoffTakes reports whether the handoff queue has room for so many more bytes of a mountpoint.
+func (p *Peer) handoffTakes(mountpoint string, bytes int64) bool {
+	return p.pools.handoff.Check(ledger.Mountpoint(mountpoint), bytes) == nil && p.pools.handoff.CheckMargin(mountpoint, bytes) == nil
+}
+
+// DeliverAdmitted implements router.HandoffSubscriber.
+func (p *Peer) DeliverAdmitted(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (flush bool) {
+	return p.deliverEach(now, packet.Single(m), d, d.Persistent, b)
+}
+
+// deliverEach adds the messages of a burst to the outbox one by one.
+func (p *Peer) deliverEach(now time.Time, run *packet.Burst, d mqtt.Delivery, reserved bool, b *store.Batch) (flush bool) {
 	all := make([]outgoing, run.Count)
 	var few [8]stream.Verdict
 	verdicts := few[:0]
@@ -82,7 +118,7 @@ func (p *Peer) Deliver(now time.Time, run *packet.Burst, d mqtt.Delivery, _ mqtt
 	ch := p.channelLocked(run.Template.Mountpoint)
 	ch.schedule()
 	for i := range all {
-		all[i] = outgoing{m: run.Message(i), d: d}
+		all[i] = outgoing{m: run.Message(i), d: d, reserved: reserved}
 		verdicts = append(verdicts, p.push(ch, now, &all[i], b))
 	}
 	waits := p.paced && d.Persistent && d.QoS == mqtt.AtLeastOnce // for the peer's next commit in any case
@@ -97,7 +133,7 @@ func (p *Peer) Deliver(now time.Time, run *packet.Burst, d mqtt.Delivery, _ mqtt
 	for i, v := range verdicts {
 		p.countDrop(all[i].m, v)
 	}
-	return run.Count, flush
+	return flush
 }
 
 // isPlain reports whether a link can carry the packets of a burst: they have QoS 0, and neither flags nor properties.

@@ -87,6 +87,7 @@ type Outbox[M any] struct {
 	zero    fifo[Item[M]]          // QoS 0, not sent yet
 	zeroing int64                  // bytes in zero
 	waiting int64                  // bytes in items
+	charges int64                  // the same with Config.Overhead
 	logSize int64                  // bytes of them in the log or on their way into it
 	spilled int                    // QoS 1 items there
 	spills  bool                   // QoS 1 messages go into the log
@@ -116,6 +117,7 @@ func NewOutbox[M any](c Config, incarnation uint32, restored []Item[M]) *Outbox[
 func (o *Outbox[M]) add(x Item[M]) {
 	o.items[x.Class].push(x)
 	o.waiting += int64(x.Size)
+	o.charges += o.charge(&x)
 }
 
 func (o *Outbox[M]) enter(x *Item[M], s state) {
@@ -147,6 +149,7 @@ func (o *Outbox[M]) charge(x *Item[M]) int64 {
 // gone notes that an item is no longer there.
 func (o *Outbox[M]) gone(x *Item[M]) {
 	o.waiting -= int64(x.Size)
+	o.charges -= o.charge(x)
 	if x.state == awaiting {
 		return
 	}
@@ -405,3 +408,6 @@ func (o *Outbox[M]) Unacknowledged(f func(*Item[M]) bool) {
 func (o *Outbox[M]) Backlog() (messages int, bytes, inLog int64) {
 	return o.zero.len() + o.items[QoS1].len() + o.items[QoS2].len(), o.zeroing + o.waiting, o.logSize
 }
+
+// Charges returns the bytes that Config.Log would have if all QoS 1 and 2 messages were logged, and those that it has.
+func (o *Outbox[M]) Charges() (all, logged int64) { return o.charges, o.c.Log.Size() }
