@@ -66,6 +66,12 @@ func refuseAtSpillLimit(t *testing.T, tenant, filter string, qos mqtt.QoS) {
 	x, _, beta := twoTenants(t, "cluster.spill_limit=1MB", "queue_when_full=refuse")
 	sub, _ := x.Node(2).Connect(scenario.Persistent(tenant + "-sub"))
 	sub.Subscribe(qos, filter)
+	if filter == "b" { // the routes of a node are merged into one delivery
+		for i, overlapping := range []string{"#", "b/#"} {
+			c, _ := x.Node(2).Connect(packet.Connect{ClientID: fmt.Sprint(tenant, "-clean", i), CleanStart: true})
+			c.Subscribe(qos, overlapping)
+		}
+	}
 	var publishers []*brokertest.Client
 	for i := range 30 {
 		c, _ := x.Node(1).Connect(packet.Connect{ClientID: fmt.Sprint(tenant, "-", i), CleanStart: true})

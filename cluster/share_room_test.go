@@ -218,6 +218,27 @@ func TestShare_HandoffQueueIsShort(t *testing.T) {
 	})
 }
 
+// TestShare_SkipsAFullHandoffQueue: an offline member with room comes before a node whose handoff queue is full.
+func TestShare_SkipsAFullHandoffQueue(t *testing.T) {
+	const count = 80
+	for _, whenFull := range []string{"drop_new", "refuse"} {
+		o := clustertest.Options{Set: []string{"cluster.spill_limit=1MB", "queue_when_full=" + whenFull}}
+		scenario.ThreeNodes(t, whenFull, o, func(t *testing.T, x *clustertest.Nodes) {
+			offlineMember(x, 2, "away")
+			offlineMember(x, 3, "reachable")
+			pub := scenario.Publisher(x, 1)
+			x.Node(2).Kill()
+			for range count {
+				scenario.PublishEach(t, pub, string(make([]byte, 50_000)))
+				scenario.Sleep(20 * time.Millisecond)
+			}
+			if n := x.Node(1).Metrics.Dropped(int(mqtt.DropLinkFull)).Count(); n > 0 {
+				t.Errorf("%d of %d messages were dropped", n, count)
+			}
+		})
+	}
+}
+
 // TestShare_OfflineQueueStaysForASlowMember: the queue of an offline member is not copied to the group's backlog while the connected
 // member is half full.
 func TestShare_OfflineQueueStaysForASlowMember(t *testing.T) {

@@ -46,7 +46,7 @@ func (e *FullError) Error() string {
 	switch {
 	case e.Reason == mqtt.DropLinkFull:
 		return "the handoff queue for the node " + e.Node + " is near cluster.spill_limit or the tenant's share of it, and queue_when_full is " +
-			"refuse: bring that node back, remove it, or raise the limit"
+			"refuse: check that node, or raise the limit"
 	case e.Node != "":
 		what = "the queue of a subscriber on the node " + e.Node + " is full"
 	case e.Reason == mqtt.DropTenantFull:
@@ -81,7 +81,7 @@ func (r *Router) Admit(m *mqtt.Message, b *Batch) error {
 	merged := map[Subscriber]bool{} // overlapping subscriptions get one delivery
 	for _, x := range b.result.Plain {
 		if d, ok := delivery(m, x); ok && !merged[x.Subscriber] {
-			merged[x.Subscriber] = !r.each && d.QoS > mqtt.AtMostOnce && d.SubscriptionID == 0
+			merged[x.Subscriber] = (!r.each || x.Options.Flags&subtrie.Remote != 0) && d.QoS > mqtt.AtMostOnce && d.SubscriptionID == 0
 			if err := check(x.Subscriber, d); err != nil {
 				return err
 			}
@@ -112,7 +112,7 @@ func (r *Router) admitRemote(s Subscriber, m *mqtt.Message, d mqtt.Delivery, n i
 	if !ok {
 		return nil
 	}
-	if d.Persistent && !node.Fits(m, d, n) {
+	if !node.Fits(m, d, n) {
 		return &FullError{Node: node.Node(), Reason: mqtt.DropLinkFull}
 	}
 	return r.fullNodes.refuses(node, m, d.Share)

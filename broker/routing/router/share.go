@@ -66,9 +66,9 @@ func (r *Router) rank(q *search, g *subtrie.Group[Subscriber], x subtrie.Match[S
 	case ready > offline && x.Options.ID != 0:
 		return ready
 	case x.Options.Flags&subtrie.Persistent != 0:
-		return offline
+		return r.ifHandoffFits(q, g, x, offline)
 	case ready <= offline && q.m.QoS > mqtt.AtMostOnce:
-		return cutOff
+		return r.ifHandoffFits(q, g, x, cutOff)
 	default:
 		return noMember
 	}
@@ -76,6 +76,14 @@ func (r *Router) rank(q *search, g *subtrie.Group[Subscriber], x subtrie.Match[S
 		if q.passedOn && ready == offline && (r.shared(q.m, g, x).QoS == mqtt.AtMostOnce || !mayGetRoom(x.Subscriber)) {
 			return keepsNothing
 		}
+		return wouldDrop
+	}
+	return ready
+}
+
+// ifHandoffFits returns the rank of another node, or wouldDrop if its handoff queue is full. A message that is passed on can wait for that.
+func (r *Router) ifHandoffFits(q *search, g *subtrie.Group[Subscriber], x subtrie.Match[Subscriber], ready rank) rank {
+	if node, is := x.Subscriber.(HandoffSubscriber); is && !q.passedOn && q.m.QoS > mqtt.AtMostOnce && !node.Fits(q.m, r.shared(q.m, g, x), 1) {
 		return wouldDrop
 	}
 	return ready

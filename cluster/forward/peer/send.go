@@ -86,17 +86,18 @@ func (p *Peer) Deliver(now time.Time, run *packet.Burst, d mqtt.Delivery, _ mqtt
 // spareDivisor gives the part of a mountpoint's handoff queue that Fits leaves to messages without a publisher to refuse, such as wills.
 const spareDivisor = 8
 
-// Fits implements router.HandoffSubscriber. Messages that are only on the link count too, because they may be spilled. An empty
-// queue takes one message of any size, as the link would.
+// Fits implements router.HandoffSubscriber. Messages that are only on the link count too, because they may be spilled. An idle
+// link takes one message of any size.
 func (p *Peer) Fits(m *mqtt.Message, d mqtt.Delivery, n int) bool {
 	p.mu.Lock()
 	queued, logged := p.channelLocked(m.Mountpoint).out.Charges()
+	idle := queued == 0 && p.takes
 	p.mu.Unlock()
 	size := m.Size()
 	if m.Mountpoint != "" {
 		size += (&outgoing{m: m, d: d}).overhead()
 	}
-	return queued == 0 && n == 1 || p.handoffTakes(m.Mountpoint, queued-logged+queued/spareDivisor+int64(n)*int64(size))
+	return idle && n == 1 || p.handoffTakes(m.Mountpoint, queued-logged+queued/spareDivisor+int64(n)*int64(size))
 }
 
 // handoffTakes reports whether the handoff queue has room for so many more bytes of a mountpoint.
@@ -106,7 +107,7 @@ func (p *Peer) handoffTakes(mountpoint string, bytes int64) bool {
 
 // DeliverAdmitted implements router.HandoffSubscriber.
 func (p *Peer) DeliverAdmitted(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (flush bool) {
-	return p.deliverEach(now, packet.Single(m), d, d.Persistent, b)
+	return p.deliverEach(now, packet.Single(m), d, true, b)
 }
 
 // deliverEach adds the messages of a burst to the outbox one by one.
