@@ -32,8 +32,13 @@ type pool struct {
 type connection struct {
 	*ldaplib.Conn
 	socket net.Conn
+	opened time.Time
 	used   time.Time
 }
+
+// maxAge is the age from which a connection is not reused. So the probe notices an expired certificate or a changed ldap.bind_password
+// while old connections still work.
+const maxAge = time.Minute
 
 // close also unblocks a request. The socket comes first, because a server that does not read would block the rest.
 func (c *connection) close() {
@@ -75,7 +80,7 @@ func (p *pool) try(ctx context.Context, c *connection, request func(*ldaplib.Con
 		if err != nil {
 			return false, err
 		}
-		c = &connection{socket: socket}
+		c = &connection{socket: socket, opened: time.Now()}
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.socket.Close() })
 	if fresh {
@@ -129,20 +134,21 @@ func (p *pool) take() (c *connection) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if n := len(p.idle); n > 0 {
-		c, p.idle = p.idle[n-1], slices.Delete(p.idle, n-1, n)
+		c = p.idle[n-1]
+		p.idle = slices.Delete(p.idle, n-1, n)
 	}
 	return c
 }
 
 func (p *pool) put(c *connection) {
 	p.mu.Lock()
-	closed := p.closed
 	c.used = time.Now()
-	if !closed {
+	keep := !p.closed && c.used.Sub(c.opened) < maxAge
+	if keep {
 		p.idle = append(p.idle, c)
 	}
 	p.mu.Unlock()
-	if closed {
+	if !keep {
 		c.close()
 	}
 }
