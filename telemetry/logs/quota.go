@@ -72,7 +72,11 @@ func (l *Log) AwaitQuota(ctx context.Context, mountpoint string) error {
 type quotas struct {
 	tenants      atomic.Pointer[Tenants]
 	byMountpoint sync.Map // of *quota
+	added        atomic.Int64
 }
+
+// sweepEvery is the number of new quotas after which those of deleted tenants are removed.
+const sweepEvery = 64
 
 type quota struct {
 	bytes   *rate.Limiter
@@ -87,8 +91,20 @@ func (s *quotas) of(mountpoint string) *quota {
 	q, ok := s.byMountpoint.Load(mountpoint)
 	if !ok {
 		q, _ = s.byMountpoint.LoadOrStore(mountpoint, &quota{bytes: rate.NewLimiter(quotaPerSecond, quotaBurst)})
+		if s.added.Add(1)%sweepEvery == 0 {
+			s.sweep()
+		}
 	}
 	return q.(*quota)
+}
+
+// sweep removes the quotas of deleted tenants.
+func (s *quotas) sweep() {
+	for mountpoint := range s.byMountpoint.Range {
+		if !s.tenants.Load().Has(mountpoint.(string)) {
+			s.byMountpoint.Delete(mountpoint)
+		}
+	}
 }
 
 // cost returns the charge for a line with so many bytes of text.

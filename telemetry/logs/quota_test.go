@@ -47,6 +47,20 @@ func TestQuota_OmitsAndCounts(t *testing.T) {
 	}
 }
 
+func TestQuota_ForgetsDeletedTenants(t *testing.T) {
+	var s quotas
+	current := "acme"
+	s.tenants.Store(&Tenants{Has: func(name string) bool { return name == "acme" || name == current }})
+	kept := s.of("acme")
+	for i := range sweepEvery {
+		current = strconv.Itoa(i)
+		s.of(current)
+	}
+	if _, found := s.byMountpoint.Load("0"); found || s.of("acme") != kept {
+		t.Error("only the quotas of deleted tenants should be gone")
+	}
+}
+
 func TestQuota_Paces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, began := withTenants(new(counted), false), time.Now()
