@@ -95,7 +95,7 @@ func askedBefore(u engine.HookUsage, chain []hook.Plugin) (names []string) {
 		switch {
 		case x.Name == "lua" && (!u.Late || x.Late == nil):
 			return names
-		case x.Name != "lua" && !x.OwnTopics && slices.Contains(x.Points(), u.Point):
+		case x.Name != "lua" && !x.OwnTopics && !x.Prepares && slices.Contains(x.Points(), u.Point):
 			names = append(names, x.Name)
 		}
 	}

@@ -40,8 +40,8 @@ func (l *fetchLimiter) options(more ...kgo.Opt) []kgo.Opt {
 	return append([]kgo.Opt{kgo.WithDecompressor(l), kgo.WithHooks(l), kgo.RetryBackoffFn(l.pause)}, more...)
 }
 
-// pause returns the time until the client's next attempt. The client takes errFetchFull for a failure, and would read a backlog with
-// five seconds between fetches.
+// pause returns the time until the client's next attempt. The client takes errFetchFull for a failure, and would skip the partitions
+// that got no turn for up to five seconds.
 func (l *fetchLimiter) pause(failures int) time.Duration {
 	if l.cut.Swap(false) {
 		return 0
