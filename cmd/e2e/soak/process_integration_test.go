@@ -43,12 +43,21 @@ max_offline_messages = %d
 topic_alias_max_broker = 8
 prometheus_namespace = soak_
 allow_anonymous = on
-plugins.passwd = off
 acl.acl_file = acl
 plugins.lua = on
 plugins.lua.priority = 1
 script.script_dir = lua
-`, memoryLimit>>20, maxOffline)
+`, memoryLimit>>20, maxOffline) + identityConfig + messagingConfig + operationsConfig
+
+// aclRules is the part of the ACL file that never changes.
+const aclRules = `topic soak/#
+topic spBv1.0/#
+topic read $SYS/#
+topic read $sparkplug/#
+topic read $stream/log
+topic read $queue/jobs
+pattern passwd/%c
+`
 
 // process is the broker under test. Safe for concurrent use.
 type process struct {
@@ -57,6 +66,7 @@ type process struct {
 	listeners map[string]string // addresses by name: "tcp.default"
 	tls       *tls.Config
 	admin     *http.Client
+	servers   *servers
 }
 
 // start starts a lunemq binary and waits until it is ready. The end of the test stops it, and removes
@@ -77,12 +87,16 @@ func start(t *testing.T, binary string) *process {
 	began := time.Now()
 	pair := ca.Issue(t, "broker", func(c *x509.Certificate) { c.NotAfter = began.AddDate(1, 0, 0) })
 	p := &process{dir: dir, listeners: map[string]string{}, tls: ca.Client(), admin: &http.Client{Timeout: time.Minute,
-		Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(dir, "admin.sock"))
-		}}}}
+		Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true,
+			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+				return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(dir, "admin.sock"))
+			}}}}
 	p.tls.Time = func() time.Time { return began } // the test CA expires after an hour
-	for name, text := range map[string]string{"lunemq.conf": config, "acl": "topic soak/#\n", "lua/soak.lua": script(0),
-		"cert.pem": string(pair.CertPEM), "key.pem": string(pair.KeyPEM)} {
+	p.servers = startServers(t)
+	files := map[string]string{"lunemq.conf": p.servers.placeholders.Replace(config), "acl": aclRules, "passwd": "",
+		"lua/soak.lua": script(0), "lua/alarm.lua": alarmScript, "lua/soak.wasm": module(0),
+		"cert.pem": string(pair.CertPEM), "key.pem": string(pair.KeyPEM)}
+	for name, text := range files {
 		p.write(t, name, text)
 	}
 	log, err := os.Create(filepath.Join(dir, "log"))

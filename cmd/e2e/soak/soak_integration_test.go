@@ -47,6 +47,7 @@ func TestSoak(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	checkCoverage(t)
 	p := start(t, path)
 	defer func() {
 		if t.Failed() {

@@ -23,13 +23,32 @@ var workloads = []struct {
 	every time.Duration
 	// begin opens the long-lived connections and returns the function for round n.
 	begin func(t *testing.T, p *process) (round func(n int))
+	// plugins are the packages of the plugins without which a round fails.
+	plugins string
 }{
-	{"steady", 100 * time.Millisecond, steady},
-	{"drops", 400 * time.Millisecond, drops},
-	{"reconnects", 100 * time.Millisecond, reconnects},
-	{"persistent", time.Second, persistent},
-	{"retained", 500 * time.Millisecond, retained},
-	{"reloads", 2 * time.Second, reloads},
+	{"steady", 100 * time.Millisecond, steady, ""},
+	{"drops", 400 * time.Millisecond, drops, ""},
+	{"reconnects", 100 * time.Millisecond, reconnects, ""},
+	{"persistent", time.Second, persistent, ""},
+	{"retained", 500 * time.Millisecond, retained, ""},
+	{"reloads", 4 * time.Second, reloads, "acl scripting"},
+	{"logins", time.Second, logins, "passwd ldap"},
+	{"users", 10 * time.Second, users, "users"},
+	{"tenants", time.Second, tenants, "tenant jwt"},
+	{"bans", 2 * time.Second, bans, "ban"},
+	{"rewrites", 500 * time.Millisecond, rewrites, "rewrite timestamp"},
+	{"delays", time.Second, delays, "delayed"},
+	{"streams", time.Second, streams, "stream"},
+	{"jobs", time.Second, jobs, "workqueue"},
+	{"devices", time.Second, devices, "sparkplug events presence"},
+	{"webhooks", time.Second, webhooks, "webhook"},
+	{"modules", 5 * time.Second, modules, "scripting"},
+	{"bridges", 500 * time.Millisecond, bridges, "bridge"},
+	{"sinks", time.Second, sinks, "sink source"},
+	{"http", 2 * time.Second, httpClients, "httpapi httppub pubsub"},
+	{"dashboard", 10 * time.Second, dashboard, "dashboard oidc explorer explain doctor"},
+	{"exporters", 10 * time.Second, exporters, "topicmetric prometheus graphite systree tracing probe"},
+	{"snmp", 20 * time.Second, snmp, "snmp"},
 }
 
 // connect connects a client, with MQTT 5.0 unless c has a version.
@@ -199,7 +218,7 @@ func reloads(t *testing.T, p *process) func(int) {
 			t.Fatalf("version %d of the script is not active", n)
 		}
 		granted := fmt.Sprint("granted/", n)
-		p.write(t, "acl", "topic soak/#\ntopic "+granted+"\n")
+		p.write(t, "acl", aclRules+"topic "+granted+"\n")
 		if err := p.cmd.Process.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
