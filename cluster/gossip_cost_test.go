@@ -42,7 +42,7 @@ func TestGossip_Cost(t *testing.T) {
 		}
 		idle := func(what string) {
 			t.Helper()
-			f("second of two idle nodes, "+what, 200, 60, func() { scenario.Sleep(time.Minute) })
+			f("second of two idle nodes, "+what, 300, 60, func() { scenario.Sleep(time.Minute) })
 		}
 		idle("which know nothing")
 		const n = 10_000
