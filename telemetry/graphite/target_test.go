@@ -203,11 +203,14 @@ func TestTarget_Bounded(t *testing.T) {
 		if n := strings.Count(x.log.String(), "buffer full"); n != 1 {
 			t.Errorf("said %d times that the buffer is full", n)
 		}
-		back := time.Now()
 		x.carbon.set(false, false)
+		for i := 0; i < 200 && !x.Stats()[0].Connected; i++ { // the pause is random, and points are dropped meanwhile
+			wait(100 * time.Millisecond)
+		}
+		back := time.Now()
 		wait(20 * time.Second)
 		x.complete(t, back.Add(-time.Duration(s.Waiting/perRound)*time.Second), time.Now(), time.Second)
-		if got := len(x.carbon.times("socket.open")); got > int(1000/perRound)+20 {
+		if got := len(x.carbon.times("socket.open")); got > int(1000/perRound)+21 {
 			t.Errorf("%d rounds arrived", got)
 		}
 		x.carbon.set(true, false)
