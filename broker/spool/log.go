@@ -320,6 +320,7 @@ func (l *Log) dropIfEmpty(p *Partition) error {
 	if err := l.set.commit(&b); err != nil {
 		return err
 	}
+	l.set.ledger.ForgetOnDisk(l.mountpoint, s.pool)
 	evicted := s.Stats().DroppedOldest
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -46,6 +46,15 @@ func (l *Ledger) CountOnDiskFor(mountpoint string, p *Pool) {
 	d.byMountpoint[mountpoint] = append(d.byMountpoint[mountpoint], p)
 }
 
+// ForgetOnDisk undoes CountOnDiskFor.
+func (l *Ledger) ForgetOnDisk(mountpoint string, p *Pool) {
+	l.disk.mu.Lock()
+	defer l.disk.mu.Unlock()
+	if list := l.disk.byMountpoint[mountpoint]; list != nil {
+		l.disk.byMountpoint[mountpoint] = slices.DeleteFunc(list, func(x *Pool) bool { return x == p })
+	}
+}
+
 // DiskIsShort reports whether CheckDisk may fail at present. It takes no lock.
 func (l *Ledger) DiskIsShort() bool { return l.DiskRoom != nil && l.DiskRoom(true) >= 0 }
 
