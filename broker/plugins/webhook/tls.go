@@ -9,16 +9,21 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/lunemq/lunemq/conf/filestamp"
 	"github.com/lunemq/lunemq/conf/tlsconfig"
 	"github.com/lunemq/lunemq/conf/value"
 )
 
+// connectTimeout bounds a dial with its TLS handshake. net/http continues both after the request has ended, and they count in
+// webhooks.pool_max_connections meanwhile. It allows for the download of CRLs. Tests shorten it.
+var connectTimeout = 20 * time.Second
+
 // newClient returns the HTTP client for requests. Like VerneMQ it uses no proxy and follows no
 // redirects.
 func newClient(cfg *Config, log *slog.Logger) (*http.Client, error) {
-	t := &tlsDialer{security: cfg.Security, revoked: &tlsconfig.Revocations{Log: log}, log: log}
+	t := &tlsDialer{security: cfg.Security, plain: net.Dialer{Timeout: connectTimeout}, revoked: &tlsconfig.Revocations{Log: log}, log: log}
 	if err := t.readLocked(); err != nil {
 		return nil, err
 	}

@@ -1,11 +1,14 @@
 package webhook
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"io"
 	"log"
+	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -129,5 +132,32 @@ func TestCheck(t *testing.T) {
 		if key == "" && len(errs) > 0 || key != "" && (len(errs) != 1 || !errors.As(errs[0], &k) || k.Setting != key || !strings.HasPrefix(k.Error(), "webhooks.")) {
 			t.Errorf("%s: got %v", key, errs)
 		}
+	}
+}
+
+// TestTLS_StalledHandshake: the connection of a request that has ended does not keep its place in the pool.
+func TestTLS_StalledHandshake(t *testing.T) {
+	defer func(d time.Duration) { connectTimeout = d }(connectTimeout)
+	connectTimeout = time.Second
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	client, err := newClient(&Config{MaxConnections: 1}, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.CloseIdleConnections()
+	_ = silent.(*net.TCPListener).SetDeadline(time.Now().Add(time.Minute))
+	for range 2 {
+		ctx, cancel := context.WithCancel(t.Context())
+		request, _ := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+silent.Addr().String(), nil)
+		go func() { _, _ = client.Do(request) }()
+		c, err := silent.Accept()
+		if cancel(); err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
 	}
 }

@@ -113,6 +113,7 @@ func (p *Pod) size(ctx context.Context) (int, error) {
 	}
 	r.Header.Set("Authorization", "Bearer "+read("token"))
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusted}, DisableKeepAlives: true}
+	defer transport.CloseIdleConnections() // a TLS handshake outlives its request
 	answer, err := (&http.Client{Transport: transport}).Do(r)
 	if err != nil {
 		return 0, fmt.Errorf("kubernetes: cannot reach the API server: %w", err)

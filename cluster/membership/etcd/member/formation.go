@@ -132,6 +132,7 @@ func (b *blank) ask(ctx context.Context) (token, waits string, runs bool) {
 	defer cancel()
 	// This transport uses HTTP/1.1, the only protocol of etcd's peer port.
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: b.tls.Clone(), DisableKeepAlives: true}}
+	defer client.CloseIdleConnections() // a TLS handshake outlives its request
 	answers := make([]*names, len(b.peers))
 	errs := make([]error, len(b.peers))
 	var wg sync.WaitGroup
