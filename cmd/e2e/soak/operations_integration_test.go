@@ -112,7 +112,7 @@ func dashboard(t *testing.T, p *process) func(int) {
 		defer p.echo(t, clean(id), "soak").Close()
 		contains(t, get("/"), "<html")
 		contains(t, get("/api/v1/session/show?--client_id="+id), id)
-		await(t, "the topic tree", func() bool { return strings.Contains(get("/api/v1/topic/values?prefix=soak/"), "soak/steady") })
+		await(t, "the topic tree", func() bool { return strings.Contains(get("/api/v1/topic/values?prefix=soak/ste"), "soak/steady") })
 		contains(t, p.command(t, "explain/publish?client-id=%s&topic=soak/%[1]s", id), "acl")
 		report, _ := p.request(http.MethodGet, "/api/v1/doctor") // an alert if it finds problems, which the workloads cause
 		contains(t, report, "listener")
