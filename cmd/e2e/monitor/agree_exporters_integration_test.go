@@ -296,6 +296,11 @@ func (x *agreeing) probe() {
 	x.expect("counter.probe_received{target=lunemq@127.0.0.1}")
 }
 
+// tracing is turned on without spans, because Graphite gets only the metrics of features in use.
+func (x *agreeing) tracing() {
+	x.admin(x.t, "set", "tracing.enabled=on", "tracing.endpoint=http://127.0.0.1:1", "tracing.ratio=0%")
+}
+
 func (x *agreeing) presence() {
 	x.admin(x.t, "set", "plugins.events=on", "presence.p.clients=watched", "presence.p.alarm_after=1")
 	x.client(packet.Connect{ClientID: "watched"}).Close()
@@ -365,7 +370,7 @@ func TestAcceptance_Agreement(t *testing.T) {
 	}
 	take()
 	x.client(packet.Connect{ClientID: "stored", HasSessionExpiry: true, SessionExpiry: 10000}).Take()
-	for _, step := range []func(){x.sessions, x.answers, x.refusals, x.drops, x.listeners, x.scripts, x.files, x.webhooks, x.bridges,
+	for _, step := range []func(){x.sessions, x.answers, x.refusals, x.drops, x.listeners, x.scripts, x.files, x.webhooks, x.bridges, x.tracing,
 		x.probe, x.presence, x.jobs, x.custom, x.sinks, x.sources, x.delayed, x.streams, x.sparkplug, x.users, x.tokens, x.bans, x.tenants, x.directory, x.worker} {
 		step()
 	}
