@@ -296,7 +296,7 @@ crashloop: build ## kill a broker CRASHES times (25) while clients publish, and 
 
 SOAK ?= 1h
 .PHONY: soak
-soak: $(if $(LUNEMQ),,build) ## SOAK (1h) of mixed traffic; fails if heap, goroutines or descriptors keep growing; LUNEMQ=BINARY: another build
+soak: $(if $(LUNEMQ),,build) ## SOAK (1h) of traffic for every plugin; fails if heap, goroutines or descriptors keep growing; LUNEMQ=BINARY: another build
 	$(GO) test -tags integration,$(TAGS) -run '^TestSoak$$' -count=1 -timeout 0 -v ./cmd/e2e/soak -args -soak.duration $(SOAK) -soak.binary '$(abspath $(or $(LUNEMQ),dist/lunemq))'
 
 .PHONY: conformance

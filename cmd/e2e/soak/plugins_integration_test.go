@@ -18,8 +18,8 @@ import (
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
-// TestWorkloads_CoverEveryPlugin fails if lunemq links a plugin that no workload names.
-func TestWorkloads_CoverEveryPlugin(t *testing.T) { checkCoverage(t) }
+// TestIntegration_SoakCoversEveryPlugin fails if lunemq links a plugin that no workload names.
+func TestIntegration_SoakCoversEveryPlugin(t *testing.T) { checkCoverage(t) }
 
 func checkCoverage(t *testing.T) {
 	source, err := os.ReadFile(e2etest.Path("cmd/lunemq/main.go"))
