@@ -292,7 +292,8 @@ func (r *Router) receivingMember(q search, g *subtrie.Group[Subscriber], pinned 
 		to, top = r.choose(q, g)
 	}
 	// The last member may have migrated to the sending node, or one there may have room.
-	if (top == noMember || top == cutOff) && hops < maxHops || top <= wouldDrop && q.passedOn && hops < min(maxHops, 2*otherNodes(g)) {
+	deadEnd := top == noMember || top == cutOff || top == wouldDrop && !q.passedOn && to.Options.Flags&subtrie.Remote != 0
+	if deadEnd && hops < maxHops || top <= wouldDrop && q.passedOn && hops < min(maxHops, 2*otherNodes(g)) {
 		q.not = nil
 		to, top = r.choose(q, g)
 	}

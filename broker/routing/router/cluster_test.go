@@ -4,6 +4,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/routing/subtrie"
 )
 
 // TestSections: a waiting call returns when all sections that began before it have ended. Several
@@ -29,4 +32,31 @@ func TestSections(t *testing.T) {
 		s.leave(later)
 		<-over
 	})
+}
+
+// fakeNode is another node. Its handoff queue is full while it is offline.
+type fakeNode struct {
+	Subscriber
+	HandoffSubscriber
+	ready mqtt.Readiness
+}
+
+func (n *fakeNode) Readiness() mqtt.Readiness { return n.ready }
+
+func (n *fakeNode) Fits(*mqtt.Message, mqtt.Delivery, int) bool { return n.ready != mqtt.Offline }
+
+// TestReceive_ReturnsRatherThanDrops: a node without members sends a message back if the only other way is a full handoff queue.
+func TestReceive_ReturnsRatherThanDrops(t *testing.T) {
+	for _, options := range []subtrie.Options{{Flags: subtrie.Remote}, {Flags: subtrie.Remote | subtrie.Persistent}} {
+		options.QoS, options.ID = mqtt.AtLeastOnce, 1
+		subs, share := subtrie.Of(subtrie.NewHandle[Subscriber]()), mqtt.Share{Name: "g", Filter: "a"}
+		sender := &fakeNode{ready: mqtt.Busy}
+		subs.Put("", share, options, sender)
+		subs.Put("", share, options, &fakeNode{ready: mqtt.Offline})
+		g, _ := subs.Group("", share)
+		q := search{m: &mqtt.Message{Topic: "a", QoS: mqtt.AtLeastOnce}, not: sender}
+		if to, _ := new(Router).receivingMember(q, &g, 0, 0); to.Subscriber != Subscriber(sender) {
+			t.Errorf("flags %v: the message goes to %+v", options.Flags, to.Subscriber)
+		}
+	}
 }
