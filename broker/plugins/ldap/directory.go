@@ -109,28 +109,34 @@ func (d *directory) note(s *server, err error) {
 	}
 }
 
-const (
-	probeInterval = 5 * time.Second
-	// idleTimeout is below the time after which firewalls and servers usually drop a connection.
-	idleTimeout = time.Minute
-)
+const probeInterval = 5 * time.Second
 
 // monitor probes a server until ctx ends, so that its alarm does not depend on logins.
 func (d *directory) monitor(ctx context.Context, s *server) {
 	for {
-		err := s.probe(ctx, d.config)
+		err := d.check(ctx, s)
 		if ctx.Err() != nil {
 			return
 		}
 		d.note(s, err)
-		s.searches.closeIdle(time.Now().Add(-idleTimeout))
-		s.binds.closeIdle(time.Now().Add(-idleTimeout))
+		s.binds.closeIdle(time.Now().Add(-maxIdle))
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(probeInterval):
 		}
 	}
+}
+
+// check probes a server. One that has failed must accept a new connection, since an old one may work while logins do not.
+func (d *directory) check(ctx context.Context, s *server) error {
+	d.mu.Lock()
+	failed := s.failure != nil
+	d.mu.Unlock()
+	if failed {
+		s.searches.closeIdle(time.Now())
+	}
+	return s.probe(ctx, d.config)
 }
 
 // probe checks that the server answers, accepts the account for searches, and has the base entries.

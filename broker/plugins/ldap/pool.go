@@ -40,6 +40,10 @@ type connection struct {
 // while old connections still work.
 const maxAge = time.Minute
 
+// maxIdle is the pause after which a connection is not reused. A firewall may have dropped it silently, and a bind that times out
+// cannot be repeated, because a wrong password would count twice towards a lockout. The probe keeps one connection open.
+const maxIdle = 2 * probeInterval
+
 // close also unblocks a request. The socket comes first, because a server that does not read would block the rest.
 func (c *connection) close() {
 	_ = c.socket.Close()
@@ -59,9 +63,10 @@ func (p *pool) do(ctx context.Context, request func(*ldaplib.Conn) error) error 
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	p.closeIdle(time.Now().Add(-maxIdle))
 	c := p.take()
 	timedOut, err := p.try(ctx, c, request)
-	if err != nil && c != nil { // the server may have restarted, or a firewall may have forgotten the connections
+	if err != nil && c != nil { // the server may have restarted
 		p.closeIdle(time.Now())
 		if !timedOut {
 			_, err = p.try(ctx, nil, request)

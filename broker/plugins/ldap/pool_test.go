@@ -38,10 +38,32 @@ func TestPool_ReusesAndClosesConnections(t *testing.T) {
 	if request(nil) != second || request(nil) == second {
 		t.Error("an old connection should serve one last request")
 	}
+	p.idle[0].used = time.Now().Add(-maxIdle)
+	if stale := p.idle[0].Conn; request(nil) == stale {
+		t.Error("a connection is reused after a long pause")
+	}
 	p.close()
 	for i, c := range used {
 		if !c.IsClosing() {
 			t.Errorf("the connection of request %d stays open", i)
 		}
+	}
+}
+
+func TestDirectory_FailedServerMustAcceptANewConnection(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	d := &directory{config: &Config{Timeout: time.Minute}} // without a base entry, the probe sends nothing
+	s := &server{searches: pool{config: d.config, endpoint: endpoint{address: listener.Addr().String()}, slots: make(chan struct{}, 1)}}
+	defer s.searches.close()
+	if err := d.check(t.Context(), s); err != nil {
+		t.Fatal(err)
+	}
+	s.searches.endpoint.address, s.failure = "127.0.0.1:0", net.ErrClosed
+	if d.check(t.Context(), s) == nil {
+		t.Error("an old connection clears the failure")
 	}
 }
