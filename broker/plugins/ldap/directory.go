@@ -91,6 +91,10 @@ func (d *directory) note(s *server, err error) {
 		return
 	}
 	s.failure = err
+	if err != nil { // an old connection may work while new ones fail, and would clear the alarm
+		s.searches.retire()
+		s.binds.retire()
+	}
 	var failures []string
 	for _, s := range d.servers {
 		if s.failure != nil {
@@ -114,7 +118,7 @@ const probeInterval = 5 * time.Second
 // monitor probes a server until ctx ends, so that its alarm does not depend on logins.
 func (d *directory) monitor(ctx context.Context, s *server) {
 	for {
-		err := d.check(ctx, s)
+		err := s.probe(ctx, d.config)
 		if ctx.Err() != nil {
 			return
 		}
@@ -126,17 +130,6 @@ func (d *directory) monitor(ctx context.Context, s *server) {
 		case <-time.After(probeInterval):
 		}
 	}
-}
-
-// check probes a server. One that has failed must accept a new connection, since an old one may work while logins do not.
-func (d *directory) check(ctx context.Context, s *server) error {
-	d.mu.Lock()
-	failed := s.failure != nil
-	d.mu.Unlock()
-	if failed {
-		s.searches.closeIdle(time.Now())
-	}
-	return s.probe(ctx, d.config)
 }
 
 // probe checks that the server answers, accepts the account for searches, and has the base entries.

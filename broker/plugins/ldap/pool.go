@@ -23,9 +23,10 @@ type pool struct {
 	searches bool          // its connections are bound as ldap.bind_dn; otherwise they check the passwords of users
 	slots    chan struct{} // one element for each connection in use
 
-	mu     sync.Mutex
-	idle   []*connection // the most recently used one last
-	closed bool
+	mu      sync.Mutex
+	idle    []*connection // the most recently used one last
+	retired time.Time     // connections that were opened before are not reused
+	closed  bool
 }
 
 // connection is owned by one request, or by the pool.
@@ -41,7 +42,7 @@ type connection struct {
 const maxAge = time.Minute
 
 // maxIdle is the pause after which a connection is not reused. A firewall may have dropped it silently, and a bind that times out
-// cannot be repeated, because a wrong password would count twice towards a lockout. The probe keeps one connection open.
+// cannot be repeated, because a wrong password would count twice towards a lockout.
 const maxIdle = 2 * probeInterval
 
 // close also unblocks a request. The socket comes first, because a server that does not read would block the rest.
@@ -148,7 +149,7 @@ func (p *pool) take() (c *connection) {
 func (p *pool) put(c *connection) {
 	p.mu.Lock()
 	c.used = time.Now()
-	keep := !p.closed && c.used.Sub(c.opened) < maxAge
+	keep := !p.closed && !c.opened.Before(p.retired) && c.used.Sub(c.opened) < maxAge
 	if keep {
 		p.idle = append(p.idle, c)
 	}
@@ -171,6 +172,14 @@ func (p *pool) closeIdle(since time.Time) {
 	for _, c := range old {
 		c.close()
 	}
+}
+
+// retire closes the present connections, those in use after their request.
+func (p *pool) retire() {
+	p.mu.Lock()
+	p.retired = time.Now()
+	p.mu.Unlock()
+	p.closeIdle(time.Now())
 }
 
 // close closes all connections, those in use after their request. Later requests still work.

@@ -56,14 +56,29 @@ func TestDirectory_FailedServerMustAcceptANewConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	d := &directory{config: &Config{Timeout: time.Minute}} // without a base entry, the probe sends nothing
-	s := &server{searches: pool{config: d.config, endpoint: endpoint{address: listener.Addr().String()}, slots: make(chan struct{}, 1)}}
-	defer s.searches.close()
-	if err := d.check(t.Context(), s); err != nil {
-		t.Fatal(err)
+	d := newDirectory(&Config{URLs: []string{"ldap://" + listener.Addr().String()}, MaxConnections: 1, Timeout: time.Minute}, nil)
+	defer d.close()
+	s := d.servers[0]
+	search := func(meanwhile func()) (used *ldaplib.Conn) {
+		t.Helper()
+		err := s.searches.do(t.Context(), func(c *ldaplib.Conn) error {
+			used = c
+			meanwhile()
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return used
 	}
-	s.searches.endpoint.address, s.failure = "127.0.0.1:0", net.ErrClosed
-	if d.check(t.Context(), s) == nil {
-		t.Error("an old connection clears the failure")
+	bindFails := func() { _ = d.ask(func(*server) error { return net.ErrClosed }) }
+	idle := search(func() {})
+	bindFails()
+	busy := search(bindFails)
+	if busy == idle {
+		t.Error("a connection that was idle during the failure is reused")
+	}
+	if search(func() {}) == busy {
+		t.Error("a connection that was in use during the failure is reused")
 	}
 }
