@@ -244,14 +244,18 @@ func TestShare_SkipsAFullHandoffQueue(t *testing.T) {
 func TestShare_OfflineQueueStaysForASlowMember(t *testing.T) {
 	const count = 6 * session.LoadPage
 	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Start(t, 1, "max_online_messages=100", "max_inflight_messages=10")
+		x := clustertest.Start(t, 1, "max_online_messages=100")
 		offlineMember(x, 1, "offline")
 		scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(count)...)
-		slow, _ := x.Node(1).Connect(scenario.Persistent("slow"))
+		connect := scenario.Persistent("slow")
+		connect.ReceiveMaximum = 10
+		slow, _ := x.Node(1).Connect(connect)
 		slow.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
-		scenario.Sleep(30 * time.Second)
-		if n := x.Node(1).Registry.Postponed(); n > 2*session.LoadPage {
-			t.Errorf("the backlog has %d of %d messages", n, count)
+		for range 1000 {
+			if n := x.Node(1).Registry.Postponed(); n > 2*session.LoadPage {
+				t.Fatalf("the backlog has %d of %d messages", n, count)
+			}
+			scenario.Sleep(10 * time.Millisecond)
 		}
 		got := 0
 		for i := 0; i < 100 && got < count; i++ {
