@@ -223,7 +223,7 @@ jaeger: ## build Jaeger into dist/tools, for the tests and the guide of tracing;
 
 ACCEPTANCE_PARTS = $(addprefix acceptance-,broker cluster dashboard guides monitoring scripting packages containers release platforms)
 .PHONY: acceptance $(ACCEPTANCE_PARTS)
-acceptance: test-long race-all $(ACCEPTANCE_PARTS) mosquitto-differential fuzz bench-smoke simulate simulate-protocols simulate-bugs faults ## all that is too slow for .ci/run, several hours; CONTRIBUTING.md says which part to run after which change
+acceptance: test-long race-all $(ACCEPTANCE_PARTS) mosquitto-differential fuzz bench-smoke simulate simulate-protocols simulate-bugs faults soak ## all that is too slow for .ci/run, several hours; CONTRIBUTING.md says which part to run after which change
 
 # The packages of each part. acceptance-broker takes those that no other part has.
 ACCEPTANCE    = $(call packages_with,TestAcceptance)

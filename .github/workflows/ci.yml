@@ -48,7 +48,7 @@ jobs:
           && '["test-long", "race-all", "acceptance-broker", "acceptance-cluster", "acceptance-dashboard", "acceptance-guides",
           "acceptance-monitoring", "acceptance-scripting", "acceptance-packages", "acceptance-containers", "acceptance-release",
           "acceptance-platforms", "mosquitto-differential", "fuzz", "bench-smoke", "simulate", "simulate-protocols", "simulate-bugs",
-          "faults"]'
+          "faults", "soak"]'
           || '["lint-workflows integration",
           "packages image helm docs packages-test image-test helm-template-test ARCHS=amd64 QUICK=1"]') }}
     steps:

@@ -20,7 +20,7 @@ var (
 	// childProcesses are not tests: other tests start them.
 	childProcesses = []string{"TestEtcdProcess", "TestNodeProcess", "TestPublisherProcess"}
 	// manualTargets measure or take pictures, and are not part of make acceptance.
-	manualTargets = []string{"soak", "screenshot", "screenshots", "bench-backlog", "bench-cluster", "bench-growth", "bench-logins",
+	manualTargets = []string{"screenshot", "screenshots", "bench-backlog", "bench-cluster", "bench-growth", "bench-logins",
 		"bench-queues", "bench-sinks", "bench-streams"}
 )
 
