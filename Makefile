@@ -307,11 +307,17 @@ conformance: ## the protocol: wire scripts, and the count of normative statement
 # A number of inputs, not a duration: Go 1.26 now and then takes the end of a
 # duration for a failure (go.dev/issue/75804).
 FUZZTIME ?= 500000x
+FUZZED   ?= $(call packages_with,Fuzz)
+# Go scans the coverage counters of all linked packages after each input, which takes most of the time in a test that links the store.
+# Such a test gets counters in its own package only.
 .PHONY: fuzz
-fuzz: ## each fuzz target with FUZZTIME inputs (500000x)
-	@for pkg in $(call packages_with,Fuzz); do \
-	  for f in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz'); do \
-	    echo "$$pkg $$f"; $(HEAVY) $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 20x $$pkg || exit 1; \
+fuzz: ## each fuzz target with FUZZTIME inputs (500000x); FUZZED=./conf/ selects packages
+	@for pkg in $(FUZZED); do \
+	  counters=-fuzz=.; $(GO) list -test -deps $$pkg | grep -q /pebblestore && counters=-gcflags=-d=libfuzzer; \
+	  $(GO) test -vet=off -c $$counters -o dist/fuzz.test $$pkg && targets=$$(dist/fuzz.test -test.list '^Fuzz') || exit 1; \
+	  for f in $$targets; do \
+	    echo "$$pkg $$f"; (cd $$pkg && $(HEAVY) '$(CURDIR)/dist/fuzz.test' -test.run '^$$' -test.fuzz "^$$f$$" -test.fuzztime $(FUZZTIME) \
+	      -test.fuzzminimizetime 20x -test.fuzzcachedir "$$($(GO) env GOCACHE)/fuzz/$$($(GO) list)") || exit 1; \
 	  done; done
 
 .PHONY: bench
