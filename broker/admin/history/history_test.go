@@ -1,6 +1,10 @@
 package history
 
 import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -66,5 +70,29 @@ func TestHistory(t *testing.T) {
 	}
 	if _, err := ask("bytes_snet"); err == nil {
 		t.Error("an unknown name is accepted")
+	}
+}
+
+// TestHistory_CoversTheDashboard: each metric of the overview's charts has a history, and the page keeps polling it.
+func TestHistory_CoversTheDashboard(t *testing.T) {
+	read := func(name string) string {
+		text, err := os.ReadFile("../../plugins/dashboard/assets/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	charted, polled := regexp.MustCompile(`\bs\.\w+\(("(\w+)")\)`).FindAllStringSubmatch(read("overview.js"), -1), read("samples.js")
+	if len(charted) == 0 {
+		t.Fatal("no metrics found in overview.js")
+	}
+	for _, match := range charted {
+		quoted, name := match[1], match[2]
+		if !slices.Contains(plain, name) && !slices.Contains(timed, name) {
+			t.Errorf("%s has no history", name)
+		}
+		if !strings.Contains(polled, quoted) {
+			t.Errorf("samples.js does not poll %s", name)
+		}
 	}
 }

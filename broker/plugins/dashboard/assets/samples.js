@@ -12,7 +12,10 @@ const plain = [
   "mqtt_publish_received", "mqtt_publish_sent", "messages_refused", "messages_dropped", "deliveries_queued", "deliveries_inflight",
   "bytes_received", "bytes_sent", "system_utilization", "process_resident_memory_bytes", "system_wallclock",
 ];
-const timed = ["store_commit_microseconds", "hook_latency", "script_latency"];
+const timed = [
+  "store_commit_microseconds", "hook_latency", "script_latency",
+  "connect_latency_microseconds", "puback_latency_microseconds", "delivery_latency_microseconds",
+];
 
 export const history = new History();
 
