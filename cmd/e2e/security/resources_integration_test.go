@@ -571,22 +571,22 @@ var floods = []resource{
 			x.check(err)
 		}
 		x.check(c.publish(fmt.Sprintf("spBv1.0/%03000d/NBIRTH/n", 0), []byte("x"), false))
-		return x.counted("retain_refused") == 1
+		return x.rises("retain_refused") && x.counted("retain_refused") == 1
 	}, set: []string{"sparkplug.enabled=on"}},
 	{name: "many short queues", exhaust: func(x *tenant) bool {
 		x.stall(1500, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
-		return x.counted("connections_shed") > 0
+		return x.rises("connections_shed")
 	}},
 	{name: "output buffers", exhaust: func(x *tenant) bool {
 		x.stall(30, packet.Connect{}, 3000, mqtt.AtMostOnce)
-		return x.counted("connections_shed") > 0
+		return x.rises("connections_shed")
 	}, set: []string{"max_output_bytes=8MB"}},
 	{name: "incomplete packets", exhaust: func(x *tenant) bool {
 		whole := (&packet.Publish{Topic: "t", Payload: noise[:60_000]}).Append(nil, mqtt.V5)
 		for range 4000 {
 			_, _ = x.client().Write(whole[:len(whole)-1])
 		}
-		return x.counted("connections_shed") > 0
+		return x.rises("connections_shed")
 	}},
 	{name: "long topics for many receivers", exhaust: func(x *tenant) bool {
 		for range 5000 {
@@ -739,7 +739,7 @@ var floods = []resource{
 				all.Go(func() { refused(4, func(int) error { return c.publish("json", payload, false) }) })
 			}
 			all.Wait()
-			return x.counted("script_errors") > 0
+			return x.rises("script_errors")
 		}},
 	{name: "webhook requests", exhaust: func(x *tenant) bool {
 		var large atomic.Int32
@@ -1029,8 +1029,11 @@ func (x *tenant) counted(name string) (n int) {
 }
 
 // dropped reports whether a queue has dropped messages.
-func (x *tenant) dropped() bool {
-	return timetest.Until(brokertest.Patience, func() bool { return x.counted("queue_message_drop") > 0 })
+func (x *tenant) dropped() bool { return x.rises("queue_message_drop") }
+
+// rises waits for a counter to exceed 0, since metrics are refreshed only once a second.
+func (x *tenant) rises(name string) bool {
+	return timetest.Until(brokertest.Patience, func() bool { return x.counted(name) > 0 })
 }
 
 // stall publishes more than memoryLimit in messages of a size, in turn to n subscribers that do not read.
