@@ -34,7 +34,7 @@ func TestScreenshot(t *testing.T) {
 	r := newReader(t, dir)
 	r.run("make cluster")
 	b := e2etest.LogIn(t, "http://127.0.0.1:8891/", r.run("dist/lunemq-admin --socket data/nodes/n1/admin.sock api-key create"))
-	b.Size(1280, 674, "light")
+	b.Size(1280, 776, "light")
 
 	// Groups of devices come and go for as long as the charts are wide.
 	end := time.Now().Add(5 * time.Minute)
