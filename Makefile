@@ -312,11 +312,11 @@ FUZZED   ?= $(call packages_with,Fuzz)
 # Such a test gets counters in its own package only.
 .PHONY: fuzz
 fuzz: ## each fuzz target with FUZZTIME inputs (500000x); FUZZED=./conf/ selects packages
-	@for pkg in $(FUZZED); do \
+	@test=$$(mktemp) && trap "rm -f $$test" EXIT; for pkg in $(FUZZED); do \
 	  counters=-fuzz=.; $(GO) list -test -deps $$pkg | grep -q /pebblestore && counters=-gcflags=-d=libfuzzer; \
-	  $(GO) test -vet=off -c $$counters -o dist/fuzz.test $$pkg && targets=$$(dist/fuzz.test -test.list '^Fuzz') || exit 1; \
+	  $(HEAVY) $(GO) test -vet=off -c $$counters -o $$test $$pkg && targets=$$($$test -test.list '^Fuzz') || exit 1; \
 	  for f in $$targets; do \
-	    echo "$$pkg $$f"; (cd $$pkg && $(HEAVY) '$(CURDIR)/dist/fuzz.test' -test.run '^$$' -test.fuzz "^$$f$$" -test.fuzztime $(FUZZTIME) \
+	    echo "$$pkg $$f"; (cd $$pkg && $(HEAVY) $$test -test.run '^$$' -test.fuzz "^$$f$$" -test.fuzztime $(FUZZTIME) \
 	      -test.fuzzminimizetime 20x -test.fuzzcachedir "$$($(GO) env GOCACHE)/fuzz/$$($(GO) list)") || exit 1; \
 	  done; done
 
