@@ -114,13 +114,35 @@ func (c *Conn) sendRetained() {
 		p = retainedPage{job: job, list: p.list[:0]}
 		var after []func()
 		c.withProcessor(true, func() {
-			c.readRetainedPage(now, &p, most)
+			c.readRetainedPage(now, &p, c.limitPage(most))
 			after = c.deliverNextRetained(now, &p, &b)
 		})
 		c.finishRetained(now, after)
 		b.Reset()
 	}
 }
+
+// limitPage returns how many of most messages are worth reading after the wait for a processor. Thousands of a tenant's connections
+// may have waited, and what they read in vain is garbage when memory is shortest. Called without the lock.
+func (c *Conn) limitPage(most int) int {
+	if c.account() == nil {
+		return most
+	}
+	cl := c.lock()
+	defer c.unlock(cl)
+	switch {
+	case !c.wantsRetainJob():
+		return 1
+	case cl.OverAllowance():
+		return scarcePage
+	case c.srv.Pressure.HalfUsed(): // the count that finds it over its allowance may be under way
+		return retainPage
+	}
+	return most
+}
+
+// scarcePage is about the number of small messages after which registry.Client.Defer stops a tenant that is over its allowance.
+const scarcePage = 12
 
 // retainedPage is a page of retained messages for a new subscription. Owned by one goroutine.
 type retainedPage struct {
