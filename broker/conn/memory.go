@@ -299,6 +299,12 @@ func (c *Conn) Buffered(size func([]byte) int) int {
 	return n
 }
 
+// Pending implements registry.Attachment.
+func (c *Conn) Pending() int { return c.m.Pending() }
+
+// Ending implements registry.Attachment.
+func (c *Conn) Ending() bool { return c.ended }
+
 // inputState reports whether the connection has ended, and whether the broker does not read it at
 // present.
 func (c *Conn) inputState() (ended, unread bool) {

@@ -51,10 +51,18 @@ const firstFilters = 16
 // the lock.
 func (c *Conn) appendFirstRetained(now time.Time, pages []retainedPage, jobs []retainJob) []retainedPage {
 	pages = slices.Grow(pages, len(jobs))
+	filters, most := firstFilters, retainPage
+	if c.account() != nil {
+		cl := c.lock()
+		if !c.ended && cl.RetainedScarce() { // one small page for all packets
+			filters, most = 1-len(pages), scarcePage
+		}
+		c.unlock(cl)
+	}
 	for i, job := range jobs {
 		pages = append(pages, retainedPage{job: job, next: job.cursor, more: true})
-		if i < firstFilters {
-			c.account().IfTimeLeft(func() { c.readRetainedPage(now, &pages[len(pages)-1], retainPage) }) // the tenant's other clients wait meanwhile
+		if i < filters {
+			c.account().IfTimeLeft(func() { c.readRetainedPage(now, &pages[len(pages)-1], most) }) // the tenant's other clients wait meanwhile
 		}
 	}
 	return pages
@@ -133,15 +141,13 @@ func (c *Conn) limitPage(most int) int {
 	switch {
 	case !c.wantsRetainJob():
 		return 1
-	case cl.OverAllowance():
+	case cl.RetainedScarce():
 		return scarcePage
-	case c.srv.Pressure.HalfUsed(): // the count that finds it over its allowance may be under way
-		return retainPage
 	}
 	return most
 }
 
-// scarcePage is about the number of small messages after which registry.Client.Defer stops a tenant that is over its allowance.
+// scarcePage is about the number of small messages after which registry.Client.Defer stops a client while RetainedScarce.
 const scarcePage = 12
 
 // retainedPage is a page of retained messages for a new subscription. Owned by one goroutine.
@@ -182,7 +188,7 @@ func (c *Conn) deliverRetained(now time.Time, cl *registry.Client, p *retainedPa
 		bytes = b.Size()
 	}
 	for _, m := range p.list {
-		if !c.m.Accepts() && queueLength(cl)+c.m.Pending() > 0 || stores && overcommitted(account, bytes) || cl.Defer(m, retainedDelivery(m, sub)) {
+		if !c.m.Accepts() && queueLength(cl)+c.m.Pending() > 0 || stores && overcommitted(account, bytes) || cl.Defer(m, retainedDelivery(m, sub), n == 0) {
 			p.next, p.more = p.job.cursor, true
 			break
 		}

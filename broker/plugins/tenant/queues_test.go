@@ -5,10 +5,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
@@ -16,6 +18,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
+	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
 // numbered returns a message to the topic a that counts as 1000 bytes.
@@ -29,7 +32,9 @@ func drain(c *brokertest.Client) string {
 	for p, err := c.Receive(); err == nil; p, err = c.Receive() {
 		if m, is := p.(*packet.Publish); is {
 			all = append(all, strings.TrimSpace(string(m.Payload)))
-			c.Send(client.Answer(m))
+			if m.QoS > mqtt.AtMostOnce {
+				c.Send(client.Answer(m))
+			}
 		}
 	}
 	return strings.Join(all, " ")
@@ -194,6 +199,85 @@ func TestRetainedWaitForQuota(t *testing.T) {
 		}
 		says(t, b, "retain delete topic=# --mountpoint=acme --yes", "7 deleted")
 		expectNoCharges(t, b)
+	})
+}
+
+// withMemory starts a broker whose clients belong to the tenant acme, with a memory limit in bytes.
+func withMemory(t *testing.T, limit int64) *brokertest.Broker {
+	b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{tenant.Plugin()},
+		Pressure: pressure.NewFixed(0, limit), Set: []string{"listener.tcp.default.mountpoint=acme"}})
+	says(t, b, "tenant add mountpoint=acme", "Done")
+	return b
+}
+
+// TestRetainedWaitForMemory: unread retained messages are bounded before any census, and all arrive in the end.
+func TestRetainedWaitForMemory(t *testing.T) {
+	t.Run("QoS 0", func(t *testing.T) { testRetainedWaitForMemory(t, mqtt.AtMostOnce, 1000, 36<<10) }) // with the buffer of the transport
+	t.Run("QoS 1", func(t *testing.T) { testRetainedWaitForMemory(t, mqtt.AtLeastOnce, 1, 4<<10) })
+}
+
+func testRetainedWaitForMemory(t *testing.T, qos mqtt.QoS, size, perClient int) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit, messages, subscribers = 4 << 20, 200, 20
+		b := withMemory(t, limit)
+		p, _ := b.Connect(clean("p"))
+		for i := range messages {
+			p.Publish(packet.Publish{Topic: fmt.Sprint(i), QoS: mqtt.AtLeastOnce, Retain: true, Payload: fmt.Appendf(nil, "%*s", size, "x")})
+		}
+		var all []*brokertest.Client
+		for i := range subscribers {
+			s, _ := b.Connect(clean(fmt.Sprint("s", i)))
+			s.Subscribe(qos, "#")
+			all = append(all, s)
+			synctest.Wait()
+		}
+		if n, most := b.Metrics.QueueMessageIn.Count(), int64((limit/16+subscribers*perClient)/max(size, registry.EntryBytes)); n > most {
+			t.Errorf("%d messages are unread, want at most %d", n, most)
+		}
+		all[0].Close()
+		var readers sync.WaitGroup
+		for _, s := range all[1:] {
+			readers.Go(func() {
+				if n := strings.Count(drain(s), "x"); n != messages {
+					t.Errorf("a subscriber got %d messages", n)
+				}
+			})
+		}
+		readers.Wait()
+		for _, pool := range b.Ledger.Pools() {
+			if pool.Budget().Name == "queues.retained" && pool.Used() != 0 {
+				t.Errorf("%d bytes are still charged", pool.Used())
+			}
+		}
+	})
+}
+
+// TestExcessIsShedOnce: connections that wait for a processor to close count as freed.
+func TestExcessIsShedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit, subscribers = 4 << 20, 40
+		b := withMemory(t, limit)
+		p, _ := b.Connect(clean("p"))
+		for i := range subscribers {
+			s, _ := b.Connect(clean(fmt.Sprint("s", i)))
+			s.Subscribe(mqtt.AtLeastOnce, fmt.Sprint(i))
+			p.Publish(packet.Publish{Topic: fmt.Sprint(i), QoS: mqtt.AtLeastOnce, Payload: make([]byte, 40<<10)})
+		}
+		synctest.Wait()
+		processors := b.Tenants.Of("acme").Processors
+		for range cap(processors) {
+			processors.Lock()
+			defer processors.Unlock()
+		}
+		b.Pressure.SetUsed(limit / 100 * 85)
+		synctest.Wait()
+		for range 10 {
+			b.Server.ShedExcess(time.Now(), b.Registry.CountUsers(true))
+			synctest.Wait()
+		}
+		if n := b.Metrics.ConnectionsShed.Count(); n == 0 || n > subscribers*2/3 {
+			t.Errorf("%d of %d connections are closed, want about half", n, subscribers)
+		}
 	})
 }
 

@@ -24,9 +24,13 @@ func (c *Client) Full(m *mqtt.Message, d mqtt.Delivery, others int) mqtt.DropRea
 }
 
 // Defer reports whether a message that can wait elsewhere, such as a retained one, should: it exceeds a quota or allowance of which
-// the client is about to free some. Deferring is then true until it has. The caller holds the lock.
-func (c *Client) Defer(m *mqtt.Message, d mqtt.Delivery) bool {
-	if c.messageBytes() == 0 || !c.exceedsScarceGranule() && c.overQuota(m.Size(), &d, false) == mqtt.DropNone {
+// the client is about to free some. Deferring is then true until it has, unless a flush suffices. Unsent output alone never defers the first
+// message after a flush, so that the caller makes progress. The caller holds the lock.
+func (c *Client) Defer(m *mqtt.Message, d mqtt.Delivery, first bool) bool {
+	if c.messageBytes() == 0 {
+		return !first && !c.reserveRetained()
+	}
+	if c.overQuota(m.Size(), &d, false) == mqtt.DropNone && c.reserveRetained() {
 		return false
 	}
 	c.chargeMessages(c.messageBytes())

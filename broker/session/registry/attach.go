@@ -380,7 +380,7 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 	}
 	c.st.PutIdentifiers(b)
 	c.spillQueue(false)
-	if r.SpillsNow() {
+	if r.SpillsNow() || c.messages != nil && c.messages.retained > 0 { // that charge ends now
 		c.st.SpillInflight()
 	}
 	c.Account()

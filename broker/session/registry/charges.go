@@ -19,6 +19,8 @@ type pools struct {
 	// These two count a part of the same messages again, and only while room is short.
 	short  *ledger.Pool // the first shortQueue messages of each stored session
 	pinned *ledger.Pool // memory that CountUsers has measured
+
+	retained *ledger.Pool // memory of the sessions of tenants that receive retained messages, see Client.reserveRetained
 }
 
 const (
@@ -42,6 +44,7 @@ func (r *Registry) openPools() {
 		queues:   open(ledger.Budget{Name: "queues", Resource: ledger.Disk, TenantLimit: r.maxQueued, Migrates: true}),
 		short:    open(ledger.Budget{Name: "queues.short", Resource: ledger.Disk}),
 		pinned:   open(ledger.Budget{Name: "queues.pinned", Resource: ledger.Memory, Separate: true}),
+		retained: open(ledger.Budget{Name: "queues.retained", Resource: ledger.Memory, Separate: true}),
 		overflow: open(ledger.Budget{Name: "queues.overflow", Resource: ledger.Disk,
 			Limit: func() int64 {
 				_, limit := r.memory()
@@ -77,7 +80,7 @@ func Payer(c *hook.Client) mqtt.Principal {
 
 // messageCharges are the bytes of a client in the pools with these names. Guarded by the client's lock.
 type messageCharges struct {
-	queues, overflow, short, pinned int64
+	queues, overflow, short, pinned, retained int64
 
 	quota     mqtt.DropReason // the quota for which the oldest messages must free overflow; DropNone = none
 	evicting  bool            // the client is in Registry.evictionsOf
@@ -129,6 +132,7 @@ func (c *Client) setPayer(to mqtt.Principal) {
 		move(p.overflow, x.overflow)
 		move(p.short, x.short)
 		move(p.pinned, x.pinned)
+		move(p.retained, x.retained)
 	}
 	c.payer = to
 }
@@ -157,6 +161,9 @@ func (c *Client) storeRoom() int64 {
 // settle brings the charge for the session's messages up to date, or within a granule of that.
 func (c *Client) settle() {
 	n, x := c.messageBytes(), c.messages
+	if x != nil && x.retained > 0 {
+		c.setCharge(c.reg.pools.retained, &x.retained, min(x.retained, c.deliveryMemory()))
+	}
 	change := n - x.total()
 	if change == 0 && (x == nil || !c.dead) { // the buffers of a connection may be charged without any message
 		return

@@ -31,6 +31,10 @@ type Attachment interface {
 	// Buffered returns the bytes of memory that the connection holds beside the session. size returns those of a payload,
 	// which other clients may hold too.
 	Buffered(size func(payload []byte) int) int
+	// Pending returns the bytes of output that are not written yet.
+	Pending() int
+	// Ending reports whether the connection has ended, and is about to leave the client.
+	Ending() bool
 	// Readiness returns how soon the client can be sent a message: mqtt.Full or higher.
 	Readiness() mqtt.Readiness
 	// Limits returns the limits of the queue.

@@ -16,6 +16,8 @@ const (
 	// memory_limit divided by minPinnedShare.
 	pinnedShare    = 4
 	minPinnedShare = 32
+	// A tenant's sessions may hold memory_limit divided by retainedShare in retained messages, and a scarceGranule each.
+	retainedShare = 16
 	// sharedPayload is the size in bytes from which a payload counts once for all its receivers.
 	sharedPayload = 128
 	// EntryBytes is the memory of a message in a session beyond mqtt.Message.Size: its entry in a list that grows by doubling.
@@ -51,7 +53,7 @@ func (r *Registry) CountUsers(isolate bool) (excess map[mqtt.Principal]int64) {
 	}
 	_, limit := r.memory()
 	measures := limit > 0 && (isolate || sessions >= 0)
-	seen := payloadSet{}
+	seen, closing := payloadSet{}, map[mqtt.Principal]int64{} // by party, bytes that are about to be freed
 	r.eachLocked(func(c *Client) {
 		c.Account()
 		if isolate || r.SpillsNow() {
@@ -62,6 +64,9 @@ func (r *Registry) CountUsers(isolate bool) (excess map[mqtt.Principal]int64) {
 		n := 0
 		if measures {
 			n = c.pinned(seen, isolate)
+		}
+		if n > 0 && c.online && c.conn.Ending() {
+			closing[r.Ledger.Party(c.payer)] += int64(n)
 		}
 		if n > 0 || c.messages != nil {
 			c.setCharge(r.pools.pinned, &c.ensureCharges().pinned, int64(n))
@@ -80,6 +85,7 @@ func (r *Registry) CountUsers(isolate bool) (excess map[mqtt.Principal]int64) {
 		if n > most {
 			confined[party] = true
 		}
+		n -= closing[party]
 		if n > most+most/4 && isolate && sessions >= 0 {
 			excess[party] = n - most
 		}
@@ -157,6 +163,40 @@ func (c *Client) messageMemory() int64 {
 // exceedsScarceGranule reports whether the session holds more than scarceGranule although its tenant has pinned too much.
 func (c *Client) exceedsScarceGranule() bool {
 	return c.OverAllowance() && c.messageMemory() > scarceGranule && c.reg.Tenants.Of(c.key.Mountpoint) != nil
+}
+
+// RetainedScarce reports whether the client belongs to a tenant whose sessions get retained messages only a scarceGranule at a time.
+func (c *Client) RetainedScarce() bool {
+	if c.reg.Tenants.Of(c.key.Mountpoint) == nil {
+		return false
+	}
+	_, limit := c.reg.memory()
+	return c.OverAllowance() || limit > 0 && c.reg.pools.retained.UsedIn(c.key.Mountpoint) >= limit/retainedShare
+}
+
+// reserveRetained reports whether the session has room for another retained message, and charges it in steps of a scarceGranule.
+// CountUsers would come too late: a SUBSCRIBE of a few bytes makes the broker copy thousands of messages.
+func (c *Client) reserveRetained() bool {
+	if c.reg.Tenants.Of(c.key.Mountpoint) == nil {
+		return true
+	}
+	n, x := c.deliveryMemory(), c.ensureCharges()
+	switch {
+	case n <= scarceGranule || n < x.retained:
+	case c.RetainedScarce():
+		return false
+	default:
+		c.setCharge(c.reg.pools.retained, &x.retained, n+scarceGranule)
+	}
+	return true
+}
+
+// deliveryMemory returns the bytes of a connected client's messages, including those with QoS 0, which are only in its output.
+func (c *Client) deliveryMemory() int64 {
+	if !c.online || c.dead {
+		return 0
+	}
+	return c.messageMemory() + int64(c.conn.Pending())
 }
 
 // confine sets whether the session is confined, by the last count. A connected client that keeps up is spared until memory is short.

@@ -51,6 +51,8 @@ type fakeConn struct {
 func (d *fakeConn) Deliver(time.Time, mqtt.Queued, bool, *store.Batch) bool   { return true }
 func (d *fakeConn) Idle(func()) bool                                          { return true }
 func (d *fakeConn) Joined(*Client)                                            {}
+func (d *fakeConn) Ending() bool                                              { return false }
+func (d *fakeConn) Pending() int                                              { return 0 }
 func (d *fakeConn) Buffered(func([]byte) int) int                             { return 0 }
 func (d *fakeConn) OverShare() bool                                           { return false }
 func (d *fakeConn) Readiness() mqtt.Readiness                                 { return mqtt.Idle }
