@@ -9,7 +9,7 @@ require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0 // latency percentiles of lunemq-bench
 	github.com/KimMachineGun/automemlimit v1.0.2 // finds the memory limit of the cgroup, versions 1 and 2
 	github.com/bradfitz/gomemcache v0.0.0-20260422231931-4d751bb6e37c // memcached for Lua scripts, by the author of memcached
-	github.com/cenkalti/backoff/v7 v7.0.3 // pauses between retries
+	github.com/cenkalti/backoff/v7 v7.1.4 // pauses between retries
 	github.com/cespare/xxhash/v2 v2.3.0 // a fast hash that is the same on all nodes, for the strategies of share groups
 	github.com/cockroachdb/pebble/v2 v2.1.7 // the store of sessions and messages: synced group commits, range deletion, snapshots, all in Go
 	github.com/coreos/go-systemd/v22 v22.8.0 // watchdog interval and socket activation

@@ -29,7 +29,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x
       - run: make ${{ matrix.target }}
 
   # These tests need Debian's servers and clients, and root for network namespaces.
