@@ -213,10 +213,14 @@ func (c *Calls) Receive(from membership.Node, frame []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch a := c.serving[k]; {
+	case kind >= partial && c.calling[k] == nil: // the call has returned
 	case kind >= partial:
 		select {
 		case c.calling[k] <- piece{kind, data}:
-		default: // the call has returned
+		default: // the peer has exceeded the window, and the answer would have a gap
+			close(c.calling[k])
+			delete(c.calling, k)
+			return errMalformed
 		}
 		if kind == end {
 			delete(c.calling, k)

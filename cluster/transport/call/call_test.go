@@ -132,6 +132,25 @@ func TestReceive_Malformed(t *testing.T) {
 	}
 }
 
+// TestReceive_WindowExceeded: the call fails instead of missing pieces of its answer, or its end.
+func TestReceive_WindowExceeded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c *Calls
+		c = New(Config{Self: 1, Context: t.Context(), Send: func(_ membership.Node, frame []byte) bool {
+			if frame[0] == begin {
+				for range window + 2 {
+					_ = c.Receive(2, []byte{part, 1})
+				}
+				_ = c.Receive(2, []byte{end, 1})
+			}
+			return true
+		}})
+		if err := c.Call(t.Context(), 2, Command, nil, nil); !errors.Is(err, ErrNoLink) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
 // FuzzReceive: no sequence of frames blocks Receive, or keeps a call from ending with its link. 0xff separates frames.
 func FuzzReceive(f *testing.F) {
 	f.Add([]byte{begin, 1, byte(Command), 'x', 0xff, taken, 1, 0xff, cancel, 1, 0xff, partial, 1, 'a', 0xff, part, 1, 0xff, end, 1, 'e'})
