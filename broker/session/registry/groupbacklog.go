@@ -131,6 +131,9 @@ func (r *Registry) passOnGroup(key backlogKey) {
 		s.commits.Wait()
 		r.passOnCounted(&s.endedBacklog)
 	}
+	for s := r.backlogs.seal(key); s != nil; s = r.backlogs.seal(key) {
+		r.leaveInStore(int64(s.Length))
+	}
 }
 
 // passOnCounted is passOnEnded for a backlog whose Length counts in Postponed. Further messages count as restored.
@@ -142,8 +145,14 @@ func (r *Registry) passOnCounted(x *endedBacklog) {
 		r.backlogs.messages.Add(-counted)
 		r.Metrics.DeliveriesRestored.Inc(int64(n) - counted)
 	})
-	r.backlogs.messages.Add(-left)
-	r.Metrics.DeliveriesHandedOver.Inc(left) // after a failure, to the next incarnation
+	r.leaveInStore(left)
+}
+
+// leaveInStore counts n postponed messages as handed over to the next incarnation, after a failure or Close. The metrics of a node that
+// has failed over outlive its registry.
+func (r *Registry) leaveInStore(n int64) {
+	r.backlogs.messages.Add(-n)
+	r.Metrics.DeliveriesHandedOver.Inc(n)
 }
 
 // Postponed returns the number of messages in the backlogs of share groups.

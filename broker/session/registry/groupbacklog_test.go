@@ -51,3 +51,24 @@ func TestPostpone_WithoutMemory(t *testing.T) {
 		}
 	})
 }
+
+// TestPostpone_Close: messages that are postponed just before or after Close count as handed over.
+func TestPostpone_Close(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := newTest()
+		postpone := func() {
+			var b store.Batch
+			d := mqtt.Delivery{QoS: mqtt.AtLeastOnce, Share: &mqtt.Share{Name: "g", Filter: "t"}}
+			r.Postpone(mqtt.Queued{Message: &mqtt.Message{Topic: "t", QoS: d.QoS}, Delivery: d}, mqtt.Principal{}, &b)
+			b.Submit(r.Store, func(error) {})
+			synctest.Wait()
+		}
+		postpone()
+		r.Close()
+		synctest.Wait()
+		postpone()
+		if n := r.Metrics.DeliveriesHandedOver.Count(); n != 2 || r.Postponed() != 0 {
+			t.Errorf("%d messages are handed over and %d postponed, want 2 and 0", n, r.Postponed())
+		}
+	})
+}
