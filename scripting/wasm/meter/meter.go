@@ -299,6 +299,9 @@ func (r *reader) number() (n int) {
 // skip reads a number of any size.
 func (r *reader) skip() {
 	end := slices.IndexFunc(r.rest, func(b byte) bool { return b < 0x80 })
+	if end < 0 {
+		panic(errCut)
+	}
 	r.bytes(end + 1)
 }
 

@@ -63,6 +63,7 @@ func TestAdd_Refused(t *testing.T) {
 		string(with(0x41, 0, 0x24, 0)):              "sets a global variable that it does not have",
 		header + "\x03\x01\x00\x01\x01\x00":         "section 1 is unknown or out of order",
 		header + "\x08\x01\x00":                     "has a start function",
+		string(with(0x0e, 100)):                     "truncated", // br_table without its labels
 		string(with(0x26, 0)):                       "changes a table",
 		string(with(0xfc, 15, 0)):                   "changes a table",
 		string(with(0xfc, 9, 0)):                    "drops data",
