@@ -36,7 +36,9 @@ const (
 	sectionGlobal   = 6
 	sectionExport   = 7
 	sectionStart    = 8
+	sectionElement  = 9
 	sectionCode     = 10
+	sectionData     = 11
 )
 
 // header begins each module: a magic number and the version of the format.
@@ -121,6 +123,12 @@ func (m *module) rewrite(id byte, content []byte) []byte {
 		panic(malformed("it has a start function; export it as _initialize"))
 	case sectionCode:
 		return m.code(in)
+	case sectionElement:
+		m.checkElements(in)
+	case sectionData:
+		m.checkData(in)
+	case sectionCustom:
+		checkCustom(in)
 	}
 	return content
 }
@@ -216,18 +224,21 @@ func (m *module) globals(in reader) []byte {
 				panic(malformed("it has a global variable that is not a number, which is not supported"))
 			}
 		}
-		b := body{module: m, in: in} // the initial value is an expression
-		for op := b.in.byte(); op != opEnd; op = b.in.byte() {
-			b.operands(op)
-		}
-		in = b.in
+		m.skipExpression(&in) // the initial value
 	}
 	out = append(out, typeI64, 1, opI64Const, 0, opEnd) // an i64 that can be changed, at first 0
 	return append(appendSigned(append(out, typeI64, 1, opI64Const), MaxStack), opEnd)
 }
 
 func (m *module) exports(in reader) []byte {
-	out := append(appendNumber(nil, in.number()+2+len(m.variables)), in.rest...)
+	n := in.number()
+	out := append(appendNumber(nil, n+2+len(m.variables)), in.rest...)
+	for range n {
+		in.bytes(in.number())
+		in.byte()
+		in.skip()
+	}
+	in.end()
 	for i, index := range m.variables {
 		out = exportGlobal(out, Variable+strconv.Itoa(i), index)
 	}
@@ -289,11 +300,18 @@ func (r *reader) number() (n int) {
 	for shift := 0; shift < 35; shift += 7 {
 		b := r.byte()
 		n |= int(b&0x7f) << shift
-		if b < 0x80 {
+		if b < 0x80 && n >= 0 { // an int may have 32 bits
 			return n
 		}
 	}
 	panic(malformed("it has a number that is too long"))
+}
+
+// end checks that all input is read.
+func (r *reader) end() {
+	if len(r.rest) > 0 {
+		panic(malformed("it has a section that is longer than its content"))
+	}
 }
 
 // skip reads a number of any size.

@@ -64,6 +64,11 @@ func TestAdd_Refused(t *testing.T) {
 		header + "\x03\x01\x00\x01\x01\x00":         "section 1 is unknown or out of order",
 		header + "\x08\x01\x00":                     "has a start function",
 		string(with(0x0e, 100)):                     "truncated", // br_table without its labels
+		header + "\x07\x01\x01":                     "truncated",
+		header + "\x09\x01\x01":                     "truncated",
+		header + "\x0b\x01\x01":                     "truncated",
+		header + "\x00\x08\x04name\x01\x01\x01":     "truncated",
+		header + "\x0b\x02\x00\x00":                 "longer than its content",
 		string(with(0x26, 0)):                       "changes a table",
 		string(with(0xfc, 15, 0)):                   "changes a table",
 		string(with(0xfc, 9, 0)):                    "drops data",
