@@ -119,6 +119,9 @@ func parseDelivery(head byte, body []byte, v mqtt.Version) (delivery, error) {
 	}
 	if v >= mqtt.V5 && at < len(body) {
 		properties, k := binary.Uvarint(body[at:])
+		if k <= 0 || properties > uint64(len(body)) {
+			return d, fmt.Errorf("bench: PUBLISH of %d bytes has a bad property length", len(body))
+		}
 		d.properties = int(properties)
 		at += k + d.properties
 	}
