@@ -283,7 +283,8 @@ simulate: ## the shipped cluster under faults: SEEDS (500) seeds from FIRST (0) 
 
 BUGS ?= *
 simulate-bugs: ## how many seeds the simulation needs to find each bug in cluster/simulation/testdata/bugs, or those of BUGS=NAME
-	@for patch in cluster/simulation/testdata/bugs/$(BUGS).patch; do $(SIMULATE) -patch $$patch || failed=1; done; test -z "$$failed"
+	@for patch in cluster/simulation/testdata/bugs/$(BUGS).patch; do \
+	  $(SIMULATE) -patch $$patch -- $$(sed -n 's/^Options: //p' $$patch) || failed=1; done; test -z "$$failed"
 
 simulate-protocols: ## SEEDS (500) seeds for each state machine of cluster/ on its own
 	$(HEAVY) $(GO) test -vet=off -count=1 -run '^TestSimulation(_Backlog)?$$' ./cluster/gossip ./cluster/forward/stream ./cluster/handover/ownership ./cluster/handover/migration ./cluster/replication/raftlog -args -seeds $(SEEDS)
