@@ -47,8 +47,8 @@ func (x incarnation) OnClientGone(key mqtt.SessionKey, d hook.Disconnect) {
 	x.told <- "hook " + key.ClientID + " " + d.Reason
 }
 
-func open(t *testing.T, st store.Store) (x incarnation) {
-	x.told = make(chan string, 1000)
+func open(t *testing.T, st store.Store) incarnation {
+	x := incarnation{told: make(chan string, 1000)}
 	chain := hook.NewChain([]hook.Plugin{{Hooks: x, ReportLost: true}}, nil)
 	j, err := Open(Deps{Store: st, Chain: func() *hook.Chain { return chain },
 		Memory:      new(ledger.Ledger).Pool(ledger.Budget{Name: "events", Resource: ledger.Memory, Limit: func() int64 { return 64 << 10 }}),
