@@ -23,6 +23,8 @@ const (
 	maxReturned = 10_000
 	// minSkipDelay is the least time before a subscriber is offered a job again that it could not receive.
 	minSkipDelay = time.Second
+	// denyDelay is the time before a subscriber is offered a job again that it was not permitted to receive.
+	denyDelay = time.Minute
 )
 
 // job is an entry of the spool that has been leased, and is not finished.
@@ -30,6 +32,7 @@ type job struct {
 	entry    spool.Entry
 	memory   *ledger.Hold // charged to its latest subscriber until it is removed
 	failures int
+	denied   bool // a subscriber was not permitted to receive it
 
 	pool, serial, subscriber uint64 // of the lease; pool is 0 without one
 
@@ -64,6 +67,8 @@ type dispatcher struct {
 	returned []*job               // the jobs without a lease, oldest first
 	pools    map[uint64]time.Time // when each has last called
 	due      time.Time            // the next end of a delay; zero = none
+	rescued  time.Time            // when a denied job was last completed
+	blocked  time.Time            // when a job was last denied while no new one could be leased
 
 	spent   []*ledger.Hold // the memory of the finished jobs that are not removed yet
 	starved bool           // a job was withheld for lack of memory since the last removal
@@ -285,6 +290,9 @@ func (d *dispatcher) settleLocked(now time.Time, settings *active, pool uint64, 
 		return
 	case x.Outcome == completed: // even after the end of its lease
 		d.queue.counts.completed.Add(1)
+		if j.denied {
+			d.rescued = now
+		}
 		d.finishLocked(j, "")
 		return
 	case j.pool != pool || j.serial != x.Serial:
@@ -292,6 +300,9 @@ func (d *dispatcher) settleLocked(now time.Time, settings *active, pool uint64, 
 	case x.Outcome == expired:
 		d.queue.counts.expired.Add(1)
 		d.finishLocked(j, "")
+		return
+	case x.Outcome == denied:
+		d.denyLocked(now, j, x.Reason)
 		return
 	}
 	_, again := j.avoid[j.subscriber]
@@ -323,6 +334,31 @@ func (d *dispatcher) settleLocked(now time.Time, settings *active, pool uint64, 
 			return
 		}
 	}
+	d.returnLocked(j)
+}
+
+// denyLocked keeps a job for a subscriber that may receive it. That is no attempt. The job becomes a dead letter only if it blocks
+// newer ones, and no denied job has been completed for denyDelay.
+func (d *dispatcher) denyLocked(now time.Time, j *job, reason string) {
+	_, again := j.avoid[j.subscriber]
+	if len(d.jobs) >= maxReturned || d.starved {
+		d.blocked = now
+	}
+	if again && now.Sub(d.blocked) < denyDelay/2 && now.Sub(d.rescued) >= denyDelay {
+		d.finishLocked(j, reason)
+		return
+	}
+	if j.avoid == nil {
+		j.avoid = map[uint64]time.Time{}
+	}
+	if !again && (len(j.avoid) >= pageEntries || j.memory.Admit(avoidBytes) != nil) {
+		maps.DeleteFunc(j.avoid, func(_ uint64, end time.Time) bool { return !end.IsZero() }) // their entries make room
+		j.notBefore = now.Add(minSkipDelay)
+		d.due = earliest(d.due, j.notBefore)
+	}
+	j.denied, j.avoid[j.subscriber] = true, now.Add(denyDelay)
+	d.due = earliest(d.due, j.avoid[j.subscriber])
+	signal(d.wake)
 	d.returnLocked(j)
 }
 

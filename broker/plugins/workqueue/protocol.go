@@ -80,6 +80,7 @@ const (
 	refused   // PUBACK with an error code
 	skipped   // this subscriber cannot receive it
 	timedOut  // the subscriber still has it, and may yet complete it
+	denied    // this subscriber may not receive it
 )
 
 type answer struct {

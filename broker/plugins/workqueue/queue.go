@@ -116,7 +116,7 @@ func (q *queue) part(n *broker.Node) *part {
 }
 
 // forbidden returns a topic filter of the queue that a client may not receive, or "". Some ACLs grant every subscription
-// and check only messages. That is not enough for a queue: a subscriber that skips jobs uses up their attempts.
+// and check only messages. That is not enough for a queue: a subscriber that may receive nothing would have all jobs loaded in vain.
 func (q *queue) forbidden(c *hook.Client, settings *active) string {
 	for _, filter := range append([]string{prefix + q.name}, settings.Topics...) {
 		if !c.MayReceive(filter) {

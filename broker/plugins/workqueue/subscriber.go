@@ -153,6 +153,8 @@ func (x *subscriber) outcome(r broker.FeedResult) (_ outcome, reason string) {
 		return refused, fmt.Sprintf("client %q refused it with reason code 0x%02X", x.clientID, uint8(r.Code))
 	case r.Drop == mqtt.DropExpired:
 		return expired, ""
+	case r.Drop == mqtt.DropNoPermission:
+		return denied, fmt.Sprintf("client %q has no permission for it, and so many jobs wait that they block the queue", x.clientID)
 	case r.Drop == mqtt.DropNone:
 		return skipped, fmt.Sprintf("client %q has published it, and has subscribed with No Local", x.clientID)
 	}

@@ -424,3 +424,33 @@ func TestPrefixedTopicsMatchTheFilter(t *testing.T) {
 		r.counts(counts{Subscribers: 1, Completed: 2})
 	})
 }
+
+// withNarrowWorker runs a test in which only the worker "wide" may receive jobs/x. The worker "narrow" is subscribed.
+func withNarrowWorker(t *testing.T, f func(r *rig, narrow *brokertest.Client)) {
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, brokertest.Options{Set: []string{"acl.format=mosquitto", "check_usernames=off"},
+			ACL: "pattern #\npattern read $queue/#\nuser narrow\ntopic deny jobs/x\n"})
+		f(r, r.worker(packet.Connect{ClientID: "narrow", HasUsername: true, Username: "narrow"}, 1))
+	})
+}
+
+func TestDeniedJobsWaitForAnotherWorker(t *testing.T) {
+	withNarrowWorker(t, func(r *rig, narrow *brokertest.Client) {
+		r.publish("1 2")
+		timetest.Sleep(20 * time.Minute)
+		r.receive(narrow, "")
+		r.receive(r.worker(named("wide"), 1), "1 2")
+	})
+}
+
+func TestDeniedJobsDoNotBlockTheQueue(t *testing.T) {
+	withNarrowWorker(t, func(r *rig, narrow *brokertest.Client) {
+		r.publish(strings.Repeat("x ", maxReturned+500))
+		r.publisher.Publish(packet.Publish{Topic: "jobs/y", QoS: 1})
+		timetest.Sleep(denyDelay + time.Second)
+		if m := brokertest.Next[*packet.Publish](narrow); m.Topic != "jobs/y" {
+			t.Errorf("got %s", m.Topic)
+		}
+		r.says("spool list name=queue.q.rejected", "no permission")
+	})
+}
