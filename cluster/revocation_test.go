@@ -25,6 +25,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/delayed"
 	"github.com/lunemq/lunemq/broker/plugins/jwt"
 	"github.com/lunemq/lunemq/broker/plugins/stream"
+	"github.com/lunemq/lunemq/broker/plugins/tenant"
 	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/workqueue"
 	"github.com/lunemq/lunemq/cluster/clustertest"
@@ -55,6 +56,7 @@ var deliveryPaths = []deliveryPath{
 	{name: "unsubscribed-disk", qos: 1, window: 2, before: 300, unsubscribe: true},
 	{name: "retained", qos: 1, window: 1, before: 300, retain: true},
 	{name: "share", filter: "$share/g/secret/share/#", qos: 1, window: 1, before: 5, after: 6, shared: true},
+	{name: "share-disk", filter: "$share/g/secret/share-disk/#", qos: 1, window: 1, before: 100, shared: true},
 	{name: "stream", filter: "$stream/s", qos: 1, window: 1, before: 5, after: 3},
 	{name: "jobs", filter: "$queue/q", qos: 1, window: 1, before: 5, after: 6, shared: true},
 }
@@ -65,8 +67,10 @@ type revocationKind struct {
 	set           []string
 	grant, revoke func(*revocationRig)
 	undo          string // a command after which kim has its sessions again
-	atLogin       bool   // it takes effect with the next login
+	atLogin       bool   // it takes effect with the next login, or re-authentication
 	stands        bool   // kim keeps all permissions
+	endsSessions  bool   // kim does not get its sessions again
+	tenant        bool   // all clients belong to one
 	keepsDeferred bool   // kim's wills and delayed messages are still published
 }
 
@@ -76,7 +80,20 @@ var revocationKinds = []revocationKind{
 	{name: "deny rule", grant: byRole, revoke: commands("role deny role=r topic=secret/+/+")},
 	{name: "role deleted", grant: byRole, revoke: commands("role delete role=r")},
 	{name: "user disabled", grant: byRole, revoke: commands("user disable username=kim"), undo: "user enable username=kim"},
-	{name: "user created again", grant: byRole, revoke: commands("user delete username=kim", "user add username=kim password=pw roles=r")},
+	{name: "user created again", endsSessions: true, grant: byRole, revoke: commands("user delete username=kim", "user add username=kim password=pw roles=r")},
+	{name: "role taken", grant: byRole, revoke: commands("user revoke username=kim role=r")},
+	{name: "group left", revoke: commands("user revoke username=kim group=g"), grant: commands("role allow role=r topic=secret/#", "group add group=g roles=r",
+		"user revoke username=kim role=r", "user grant username=kim group=g")},
+	{name: "new password", grant: byRole, revoke: commands("user passwd username=kim password=new"), undo: "user passwd username=kim password=pw", keepsDeferred: true},
+	{name: "removed from the password file", grant: byPasswordFile, revoke: passwords("ann:pw"), keepsDeferred: true, endsSessions: true},
+	{name: "dynamic security", set: []string{"users.dynamic_security=on"}, grant: byRole, revoke: func(r *revocationRig) {
+		const topic = "$CONTROL/dynamic-security/v1"
+		commands("role allow role=all topic=" + topic)(r)
+		r.staff("control").c.Publish(packet.Publish{Topic: topic, QoS: 1,
+			Payload: []byte(`{"commands":[{"command":"removeClientRole","username":"kim","rolename":"r"}]}`)})
+	}},
+	{name: "rule of a tenant", tenant: true, grant: byRole, revoke: commands("role remove role=r topic=secret/#")},
+	{name: "deny rule of a tenant", tenant: true, grant: byRole, revoke: commands("role deny role=r topic=secret/+/+")},
 	{name: "ban", grant: byRole, revoke: commands("ban add username=kim"), undo: "ban delete username=kim"},
 	{name: "ACL file", grant: byFile("topic secret/#"), revoke: byFile("")},
 	{name: "Mosquitto's ACL file", set: []string{"acl.format=mosquitto"}, grant: byFile("topic secret/#"), revoke: byFile("")},
@@ -101,7 +118,7 @@ var byRole = commands("role allow role=r topic=secret/#")
 func commands(lines ...string) func(*revocationRig) {
 	return func(r *revocationRig) {
 		for _, line := range lines {
-			if got := r.last.Broker.Admin(line); !strings.HasPrefix(got, "Done") && !strings.HasPrefix(got, "Banned") {
+			if got := r.last.Broker.Admin(line + r.mountpoint); !strings.HasPrefix(got, "Done") && !strings.HasPrefix(got, "Banned") {
 				r.t.Fatalf("%s: %s", line, got)
 			}
 		}
@@ -116,6 +133,21 @@ func byFile(rule string) func(*revocationRig) {
 		}
 		for i := range r.size {
 			r.nodes.Node(i + 1).Set("acl.acl_file=" + path)
+		}
+	}
+}
+
+// byPasswordFile leaves only the roles of kim in its stored user.
+func byPasswordFile(r *revocationRig) {
+	commands("user delete username=kim", "user add username=kim roles=r")(r)
+	byRole(r)
+	passwords("kim:pw")(r)
+}
+
+func passwords(user string) func(*revocationRig) {
+	return func(r *revocationRig) {
+		for i := range r.size {
+			r.nodes.Node(i + 1).Set(brokertest.Passwords(r.t, user)...)
 		}
 	}
 }
@@ -159,6 +191,8 @@ type revocationRig struct {
 	first, last        *clustertest.Node
 	hook               granter
 	username, password string // of kim
+	mountpoint         string // an argument for commands
+	method             string // kim's authentication method, if any
 }
 
 func loginAs(id, username, password string) packet.Connect {
@@ -169,9 +203,10 @@ func loginAs(id, username, password string) packet.Connect {
 
 // inbox collects what a client receives.
 type inbox struct {
-	c       *brokertest.Client // nil = not connected
-	topics  map[string]bool
-	pending []packet.Packet // acknowledgements that were held back
+	c        *brokertest.Client // nil = not connected
+	topics   map[string]bool
+	pending  []packet.Packet // acknowledgements that were held back
+	releases int             // PUBREL packets
 }
 
 // readAll reads all inboxes at the same time, until nothing comes or their connections end.
@@ -189,6 +224,9 @@ func readAll(list []*inbox, acknowledge bool) {
 				}
 				if m, ok := p.(*packet.Publish); ok {
 					x.topics[m.Topic] = true
+				}
+				if p.Type() == packet.TypePubrel {
+					x.releases++
 				}
 				if ack := client.Answer(p); ack != nil && acknowledge {
 					x.c.Send(ack)
@@ -208,9 +246,6 @@ func TestRevocation(t *testing.T) {
 	for _, kind := range revocationKinds {
 		for _, size := range []int{1, 3} {
 			for _, connected := range []bool{false, true} {
-				if connected && kind.atLogin {
-					continue
-				}
 				t.Run(fmt.Sprintf("%s/nodes=%d/connected=%t", kind.name, size, connected), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { newRevocationRig(t, kind, size).run(kind, connected) })
 				})
@@ -221,11 +256,17 @@ func TestRevocation(t *testing.T) {
 
 func newRevocationRig(t *testing.T, kind revocationKind, size int) *revocationRig {
 	r := &revocationRig{t: t, size: size, username: "kim", password: "pw"}
+	if kind.tenant {
+		r.mountpoint, kind.set = " mountpoint=acme", []string{"listener.tcp.default.mountpoint=acme", "stream.s.mountpoint=acme", "queue.q.mountpoint=acme"}
+	}
+	if kind.atLogin {
+		r.method = "JWT"
+	}
 	r.nodes = clustertest.Open(t, size, clustertest.Options{QueuePage: 4 << 10,
 		Set: append([]string{"allow_anonymous=off", "stream.s.topic=secret/stream/+", "queue.q.topic=secret/jobs/+", "users.scram_iterations=0",
 			"plugins.jwt=on", "jwt.main.secret=" + tokenSecret, "jwt.main.audience=mqtt"}, kind.set...),
 		Plugins: func() []broker.Plugin {
-			return []broker.Plugin{users.Plugin(), ban.Plugin(), jwt.Plugin(), stream.Plugin(), workqueue.Plugin(), delayed.Plugin(),
+			return []broker.Plugin{users.Plugin(), ban.Plugin(), jwt.Plugin(), stream.Plugin(), workqueue.Plugin(), delayed.Plugin(), tenant.Plugin(),
 				brokertest.Hooks("granter", &r.hook)}
 		}})
 	r.first, r.last = r.nodes.Node(1), r.nodes.Node(size)
@@ -233,6 +274,9 @@ func newRevocationRig(t *testing.T, kind revocationKind, size int) *revocationRi
 	byFile("")(r)
 	commands("role add role=all", "role allow role=all topic=#", "role allow role=all topic=$queue/q", "user add username=staff password=pw roles=all",
 		"role add role=r", "user add username=kim password=pw roles=r")(r)
+	if kind.tenant {
+		commands("tenant add", "role allow role=r topic=$stream/s", "role allow role=r topic=$queue/q")(r)
+	}
 	kind.grant(r)
 	return r
 }
@@ -259,6 +303,9 @@ func (r *revocationRig) publish(c *brokertest.Client, p deliveryPath, from, n in
 func (r *revocationRig) prepare(writer *brokertest.Client, p deliveryPath) *inbox {
 	login := loginAs(p.name, r.username, r.password)
 	login.ReceiveMaximum = p.window
+	if r.method != "" {
+		login.AuthMethod, login.AuthData, login.Password, login.HasPassword = r.method, login.Password, nil, false
+	}
 	c, _ := r.first.Connect(login)
 	if p.retain {
 		r.publish(writer, p, 0, p.before)
@@ -310,10 +357,16 @@ func (r *revocationRig) run(kind revocationKind, connected bool) {
 			x.c = nil
 		}
 	}
-	member := r.staff("member", "$share/g/secret/share/#", "$queue/q")
+	member := r.staff("member", "$share/g/secret/share/#", "$share/g/secret/share-disk/#", "$queue/q")
 	scenario.Quiesce()
 
 	kind.revoke(r)
+	if connected && kind.atLogin {
+		for _, x := range kim {
+			x.c.Send(&packet.Auth{Code: mqtt.Reauthenticate, Method: r.method, HasMethod: true, Data: []byte(r.password)})
+			brokertest.Await[*packet.Auth](x.c)
+		}
+	}
 	for i, p := range deliveryPaths {
 		if x := kim[i]; x.c != nil {
 			x.c.TrySend(x.pending...)
@@ -338,6 +391,9 @@ func (r *revocationRig) run(kind revocationKind, connected bool) {
 		r.reconnect(kim, member)
 	}
 	for i, p := range deliveryPaths {
+		if p.qos == mqtt.ExactlyOnce && !kind.endsSessions && kim[i].releases < int(p.window) {
+			t.Errorf("%d of %d handshakes were completed", kim[i].releases, p.window)
+		}
 		promised := p.shared || kind.stands && connected || p.qos > 0 && (kind.stands || kind.undo != "")
 		for n := range p.before + p.after {
 			if topic := fmt.Sprint("secret/", p.name, "/", n); promised && !had[topic] && !kim[i].topics[topic] && !member.topics[topic] {

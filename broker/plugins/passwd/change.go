@@ -2,6 +2,7 @@ package passwd
 
 import (
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/plugins/internal/pwhash"
 )
 
@@ -27,6 +28,14 @@ func (ch *Change) Connection(c *hook.Client) bool {
 		return false
 	}
 	return !known || !pwhash.SamePassword(h.Proof(), c.Proof)
+}
+
+// admit implements hook.Plugin.Admit, so that such a client gets no message before it is disconnected.
+func (p *Passwd) admit(c *hook.Client) hook.Verdict {
+	if !(&Change{p}).Connection(c) {
+		return hook.Accept
+	}
+	return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, Reason: "its user was removed from the password file, or has a new password"}
 }
 
 // noProof is the proof of a client whose password was not checked. No hash has it.

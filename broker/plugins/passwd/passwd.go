@@ -126,7 +126,7 @@ func (p *Passwd) slowest(u *users) hash {
 // ms.
 func (p *Passwd) Plugin() hook.Plugin {
 	return hook.Plugin{Name: "passwd", Hooks: p, Blocks: func(string) bool { return true },
-		Unbound: true, NoUsers: func(string) bool {
+		Admit: p.admit, Unbound: true, NoUsers: func(string) bool {
 			return p.file.Current.Load().empty() && len(p.settingUsers.Load().hashes) == 0 && len(p.listeners.All()) == 0
 		}}
 }

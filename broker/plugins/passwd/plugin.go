@@ -59,7 +59,10 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) (err error) {
 		return err
 	}
 	p.host = host
-	p.users, err = Open(ctx, *conf.Section[Config](host.Config()), d, func(x *Change) { host.Review(x, nil) })
+	p.users, err = Open(ctx, *conf.Section[Config](host.Config()), d, func(x *Change) {
+		host.PermissionsChanged(hook.Scope{Everyone: true})
+		host.Review(x, nil)
+	})
 	if err != nil {
 		return err
 	}
