@@ -15,6 +15,8 @@ import (
 
 const sharingRemedy = "unless that is intended, remove auth_plugins: the listener of a tenant then admits only the tenant's own users"
 
+const anonymousRemedy = "set allow_anonymous = off, and allow_anonymous_override = on only for the listeners that need it"
+
 // sharing describes the login sources that a listener shares with other mountpoints, or returns "".
 func sharing(l broker.LoginPolicy) string {
 	shared := slices.DeleteFunc(slices.Clone(l.AuthPlugins), func(name string) bool { return name == "users" })
@@ -37,12 +39,18 @@ func declared(cfg *conf.Result) (list []broker.LoginPolicy) {
 
 // Warnings implements broker.Warner. A configuration does not say which mountpoints are tenants.
 func (*plugin) Warnings(cfg *conf.Result) (list []conf.Problem) {
+	warn := func(setting, text, remedy string) {
+		for _, p := range cfg.Explain(&value.SettingError{Setting: setting, Err: errors.New(text)}) {
+			p.Severity, p.Remedy = conf.Warning, remedy
+			list = append(list, p)
+		}
+	}
 	for _, l := range declared(cfg) {
 		if text := sharing(l); text != "" {
-			for _, p := range cfg.Explain(&value.SettingError{Setting: "listener." + l.Listener + ".auth_plugins", Err: errors.New(text)}) {
-				p.Severity, p.Remedy = conf.Warning, sharingRemedy
-				list = append(list, p)
-			}
+			warn("listener."+l.Listener+".auth_plugins", text, sharingRemedy)
+		}
+		if l.Mountpoint != "" && broker.Core(cfg).Access.AllowAnonymous {
+			warn("listener."+l.Listener+".mountpoint", "allow_anonymous admits anybody to the mountpoint "+l.Mountpoint+", even if it is a tenant", anonymousRemedy)
 		}
 	}
 	return list
@@ -62,8 +70,7 @@ func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.F
 			warn(text, sharingRemedy)
 		}
 		if host != nil && (l.Anonymous || broker.Core(cfg).Access.AllowAnonymous) {
-			warn("anonymous clients can log in to the tenant "+l.Mountpoint,
-				"set allow_anonymous = off, and allow_anonymous_override = on only for the listeners that need it")
+			warn("anonymous clients can log in to the tenant "+l.Mountpoint, anonymousRemedy)
 		}
 	}
 	return list

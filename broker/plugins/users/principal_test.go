@@ -246,3 +246,10 @@ func TestDelivery_ManyEndedSubscriptions(t *testing.T) {
 		}
 	}
 }
+
+func TestTenant_CheckWarnsAboutAnonymousClients(t *testing.T) {
+	r := start(t, brokertest.Options{Set: []string{"allow_anonymous=on", "listener.tcp.default.mountpoint=acme"}})
+	if warnings := tenant.Plugin().(broker.Warner).Warnings(r.Host.Config()); len(warnings) != 1 {
+		t.Errorf("check says %v", warnings)
+	}
+}
