@@ -40,13 +40,7 @@ func (b *Broker) UnaccountedMemory(prefixes ...string) int64 {
 			Await[*packet.Unsuback](stays)
 			b.visit(&packet.Connect{Version: mqtt.V5, ClientID: id, CleanStart: true, HasUsername: true, Username: id + padding}, stem+padding)
 		}
-		unaccounted := liveHeap()
-		for _, p := range b.Ledger.Pools() {
-			if p.Budget().Resource == ledger.Memory && p != b.Ledger.TenantMemory() && p != b.Ledger.ReplicatedMemory() {
-				unaccounted -= p.Used()
-			}
-		}
-		return unaccounted
+		return b.unaccountedHeap()
 	}
 	// A leak shows in each round. In a single one, a buffer may grow, or what an earlier test has left may be freed.
 	before, growth := round(0), make([]int64, 3)
@@ -57,6 +51,37 @@ func (b *Broker) UnaccountedMemory(prefixes ...string) int64 {
 	b.t.Logf("growth in each round: %d bytes", growth)
 	slices.Sort(growth)
 	return growth[1]
+}
+
+// MemoryPerClient returns the bytes beyond the ledger that a connected client with one subscription and one message takes, including its
+// own side. Compare it with that of a broker without the plugin. The conditions of UnaccountedMemory apply.
+func (b *Broker) MemoryPerClient() int64 {
+	b.t.Helper()
+	const clients = 80
+	growth := make([]int64, 5)
+	for round := range growth {
+		before := b.unaccountedHeap()
+		for i := range clients {
+			id := fmt.Sprint("connected-", round, "-", i)
+			c, _ := b.Connect(packet.Connect{ClientID: id, CleanStart: true, HasUsername: true, Username: id})
+			c.Subscribe(mqtt.AtMostOnce, id)
+			c.Send(&packet.Publish{Topic: id})
+			Await[*packet.Publish](c)
+		}
+		growth[round] = (b.unaccountedHeap() - before) / clients
+	}
+	slices.Sort(growth)
+	return growth[len(growth)/2]
+}
+
+func (b *Broker) unaccountedHeap() int64 {
+	n := liveHeap()
+	for _, p := range b.Ledger.Pools() {
+		if p.Budget().Resource == ledger.Memory && p != b.Ledger.TenantMemory() && p != b.Ledger.ReplicatedMemory() {
+			n -= p.Used()
+		}
+	}
+	return n
 }
 
 // visit connects a client that receives its own message and leaves. Unlike a Client it leaves nothing for the end of the test.

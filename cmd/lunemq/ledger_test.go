@@ -12,20 +12,28 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
-// unaccounted returns the result of UnaccountedMemory for a broker in which the plugins are on.
-func unaccounted(t *testing.T, list []broker.Plugin, set ...string) int64 {
+// hoards reports whether plugins keep memory without the ledger: for what clients have done, or over 3 kB while one is connected.
+func hoards(t *testing.T, list []broker.Plugin, set ...string) bool {
+	plain := startWith(t, nil).MemoryPerClient()
+	b := startWith(t, list, set...)
+	left := b.UnaccountedMemory("a/", "spBv1.0/g/NDATA/")
+	each := b.MemoryPerClient() - plain
+	t.Logf("%d kB are not in the ledger, and %d bytes for each connected client", left>>10, each)
+	return left > brokertest.UnaccountedSlack || each > 3<<10
+}
+
+// startWith starts a broker in which the plugins are on.
+func startWith(t *testing.T, list []broker.Plugin, set ...string) *brokertest.Broker {
 	for _, p := range list {
 		if _, hasHooks := p.(broker.HookProvider); hasHooks {
 			set = append(set, "plugins."+p.Name()+"=on")
 		}
 	}
 	set = append(set, "check_usernames=off") // otherwise the names are discarded
-	b := brokertest.Start(t, brokertest.Options{Plugins: list, Set: set, Log: slog.New(slog.DiscardHandler)})
-	n := b.UnaccountedMemory("a/", "spBv1.0/g/NDATA/")
-	t.Logf("%d kB are not in the ledger", n>>10)
-	return n
+	return brokertest.Start(t, brokertest.Options{Plugins: list, Set: set, Log: slog.New(slog.DiscardHandler)})
 }
 
 // A plugin that does nothing without settings needs them here.
@@ -33,7 +41,7 @@ func TestPlugins_HoldMemoryOnlyThroughTheLedger(t *testing.T) {
 	list := slices.DeleteFunc(plugins(), func(p broker.Plugin) bool { // brokertest adds these
 		return slices.Contains([]string{"acl", "passwd", "explain", "pubsub", "http_pub"}, p.Name())
 	})
-	if unaccounted(t, list, "script.script_dir="+t.TempDir(), "sparkplug.enabled=on", "presence.all.clients=*", "ban.flapping.max_connects=10") > brokertest.UnaccountedSlack {
+	if hoards(t, list, "script.script_dir="+t.TempDir(), "sparkplug.enabled=on", "presence.all.clients=*", "ban.flapping.max_connects=10") {
 		t.Error("a plugin keeps memory for clients without the ledger; reserve it in a Host.MemoryPool, see docs/concepts/ledger.md")
 	}
 }
@@ -74,9 +82,23 @@ func (h *hoarder) keep(c *hook.Client, text string) {
 func TestPlugins_PlantedHoarderIsFound(t *testing.T) {
 	for _, h := range []*hoarder{{hook: "on_register"}, {hook: "on_publish"}, {hook: "on_publish", reserves: true}} {
 		t.Run(fmt.Sprint(h.hook, " reserves=", h.reserves), func(t *testing.T) {
-			if found := unaccounted(t, []broker.Plugin{h}) > brokertest.UnaccountedSlack; found == h.reserves {
+			if found := hoards(t, []broker.Plugin{h}); found == h.reserves {
 				t.Errorf("found: %v", found)
 			}
 		})
+	}
+}
+
+// clientBuffers is a hook that has a buffer for each client until it is gone.
+type clientBuffers struct{ buffers sync.Map }
+
+func (x *clientBuffers) OnRegister(c *hook.Client, _ *hook.Properties) {
+	x.buffers.Store(c.Key, make([]byte, 6<<10))
+}
+func (x *clientBuffers) OnClientGone(key mqtt.SessionKey, _ hook.Disconnect) { x.buffers.Delete(key) }
+
+func TestPlugins_PlantedBuffersAreFound(t *testing.T) {
+	if !hoards(t, []broker.Plugin{brokertest.Hooks("buffers", new(clientBuffers))}) {
+		t.Error("they were not found")
 	}
 }
