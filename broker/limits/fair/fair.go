@@ -18,6 +18,11 @@ func (p Pool) Hold(mountpoint string) *ledger.Hold {
 	return p(mountpoint)
 }
 
+// All returns a Pool that treats every mountpoint as a tenant.
+func All(p *ledger.Pool) Pool {
+	return func(mountpoint string) *ledger.Hold { return p.Hold(ledger.Mountpoint(mountpoint)) }
+}
+
 // Tenant returns the mountpoint of a result of Pool.Hold, "" for nil.
 func Tenant(h *ledger.Hold) string { return h.Principal().Identity().Mountpoint }
 

@@ -106,21 +106,32 @@ func (t *target) requestBytes(arguments int64, m *mqtt.Message) int64 {
 	return n
 }
 
-var errNoMemory = errors.New("the tenant's other requests take its share of memory (see ledger show pool=webhook_decisions)")
+var errNoMemory = errors.New("the mountpoint's other requests take its share of memory (see ledger show pool=webhook_decisions)")
 
-// reserve waits until a tenant has memory for a request. Only a hook that authorizes gives up after its timeout, since the failure of
+// largeMessage is the size in bytes from which a request about a message needs room also outside a tenant.
+const largeMessage = 16 << 10
+
+func hasLargeMessage(v *schema.Values) bool {
+	return v.Message != nil && v.Message.Size() >= largeMessage
+}
+
+// reserve waits until a mountpoint has memory for a request. Only a hook that authorizes gives up after its timeout, since the failure of
 // another one would skip it. Deliveries and the steps of a login give up when their connection ends.
 func (e *Engine) reserve(ctx context.Context, t *target, v *schema.Values, fill func(*schema.Values)) (leave func(), err error) {
-	mountpoint := v.Key.Mountpoint
-	if mountpoint != "" && (v.Auth != nil || v.Will != nil && !v.Client.Ended() || strings.HasPrefix(t.Hook, "on_deliver")) {
+	mountpoint, gate := v.Key.Mountpoint, &e.decisions
+	if hasLargeMessage(v) && gate.Pool.Hold(mountpoint) == nil {
+		gate = &e.large
+	}
+	mayWait := mountpoint != "" || gate == &e.large
+	if mayWait && (v.Auth != nil || v.Will != nil && !v.Client.Ended() || strings.HasPrefix(t.Hook, "on_deliver")) {
 		ctx = v.Client.WaitContext(ctx)
 	}
-	if mountpoint != "" && authorizes(t.Hook) {
+	if mayWait && authorizes(t.Hook) {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, t.Timeout)
 		defer cancel()
 	}
-	return e.decisions.Enter(ctx, mountpoint, func() int64 { return t.requestBytes(schema.NotificationBytes(fill), v.Message) })
+	return gate.Enter(ctx, mountpoint, func() int64 { return t.requestBytes(schema.NotificationBytes(fill), v.Message) })
 }
 
 // reportSpan reports a call about a traced message.
@@ -221,9 +232,9 @@ func (h *Hooks) cached(t *target, f fields) *answer {
 const maxEarlyLookup = 8 << 10
 
 // cachedEarly is cached for a call that has not reserved memory, so that it need not wait for the tenant's requests. It returns nil for
-// large arguments, and for the default mountpoint, which never waits.
+// large arguments, and for small ones in the default mountpoint, which never wait.
 func (h *Hooks) cachedEarly(t *target, v *schema.Values, fill func(*schema.Values)) *answer {
-	if v.Key.Mountpoint == "" || t.stats.cached.Load() == 0 {
+	if v.Key.Mountpoint == "" && !hasLargeMessage(v) || t.stats.cached.Load() == 0 {
 		return nil
 	}
 	size := schema.NotificationBytes(fill)

@@ -52,6 +52,8 @@ type Deps struct {
 	VerneMQ bool // compatibility = vernemq
 	// Notifications, Decisions and Cache are the memory of tenants.
 	Notifications, Decisions, Cache fair.Pool
+	// LargeDecisions is the pool of Decisions for all mountpoints. It has the requests about large messages outside tenants.
+	LargeDecisions fair.Pool
 	// Changed is called when the set of hooks has changed. The hook chain must then be built again
 	// from Plugin. It must not block.
 	Changed func()
@@ -69,6 +71,7 @@ type targets map[string][]*target
 // Engine sends hooks to endpoints. Safe for concurrent use.
 type Engine struct {
 	decisions   fair.Gate
+	large       fair.Gate  // see Deps.LargeDecisions
 	requests    fair.Slots // of hooks that decide, by tenant and host
 	deps        Deps
 	client      atomic.Pointer[http.Client]
@@ -86,7 +89,7 @@ type Engine struct {
 
 // Start starts the webhooks of a configuration. An error is a *value.SettingError for a file.
 func Start(cfg *Config, d Deps) (*Engine, error) {
-	e := &Engine{deps: d, decisions: fair.Gate{Pool: d.Decisions}, endpoints: map[URL]*endpoint{}}
+	e := &Engine{deps: d, decisions: fair.Gate{Pool: d.Decisions}, large: fair.Gate{Pool: d.LargeDecisions}, endpoints: map[URL]*endpoint{}}
 	e.stopped, e.stop = context.WithCancel(context.Background())
 	e.targets.Store(&targets{})
 	if err := e.Configure(cfg); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/diagnose"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/conf"
 )
 
@@ -37,10 +38,11 @@ func (*plugin) Settings() []any {
 }
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
+	decisions := host.MemoryPool("webhook_decisions", 16)
 	e, err := Start(conf.Section[Config](host.Config()), Deps{Edits: &p.edits, Log: host.Log, Metrics: &p.metrics, Spans: host.Spans(),
 		Notifications: host.TenantPool("webhook_notifications", 16), Cache: host.TenantPool("webhook_cache", 32),
-		Decisions: host.TenantPool("webhook_decisions", 16),
-		Alarms:    host.Alarms, Changed: host.HooksChanged, VerneMQ: broker.Core(host.Config()).Compatibility == "vernemq"})
+		Decisions: host.TenantsOf(decisions), LargeDecisions: fair.All(decisions),
+		Alarms: host.Alarms, Changed: host.HooksChanged, VerneMQ: broker.Core(host.Config()).Compatibility == "vernemq"})
 	if err == nil {
 		p.host = host
 		p.engine.Store(e)
