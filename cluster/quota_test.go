@@ -227,3 +227,25 @@ func TestQuota_BacklogThatStays(t *testing.T) {
 		}
 	})
 }
+
+// TestQuota_RateOfAbsentNode: the publishers of a node that is away bring its max_message_rate along.
+func TestQuota_RateOfAbsentNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, limits := withTenant(t, 3, tenancy.DropNew), tenancy.NoLimits()
+		limits.MessageRate = 10
+		x.Node(1).Tenants.Update(map[string]*tenancy.Limits{"acme": &limits})
+		pub, _ := x.Node(1).Connect(scenario.Persistent("pub"))
+		expect := func(want time.Duration) {
+			scenario.Sleep(5 * time.Second)
+			began := time.Now()
+			scenario.PublishEach(t, pub, scenario.Numbers(100)...)
+			if took := time.Since(began); (took - want).Abs() > time.Second {
+				t.Errorf("100 messages took %v, want %v", took, want)
+			}
+		}
+		x.Node(3).Kill()
+		expect(4 * time.Second)
+		x.Node(3).Start()
+		expect(9 * time.Second)
+	})
+}

@@ -327,8 +327,8 @@ func (s *Server) MayPublish(ctx context.Context, chain *hook.Chain,
 	if s.exceedsProperties(q.Message) {
 		return manyProperties, nil
 	}
-	if s.exceedsRetainedTopic(q.Message) {
-		return longRetainedTopic, nil
+	if refusal := s.refuseRetained(q.Message); refusal != nil {
+		return *refusal, nil
 	}
 	if s.exceedsPayload(len(q.Message.Payload)) {
 		return largePayload, nil
@@ -376,8 +376,10 @@ func (s *Server) askPublish(ctx context.Context, chain *hook.Chain,
 		s.Metrics.HookErrors.Inc(1)
 		return hook.Verdict{Decision: hook.Deny, Reason: fmt.Sprintf("a plugin returned QoS %d", *mod.QoS), File: v.File, Line: v.Line}, nil
 	}
-	if (mod.Topic != nil || mod.Retain != nil || mod.Mountpoint != nil) && len(s.Tenants.All()) > 0 && s.exceedsRetainedTopic(q.With(mod).Message) {
-		return longRetainedTopic, nil
+	if (q.Message.Retain || mod.Retain != nil) && len(s.Tenants.All()) > 0 {
+		if refusal := s.refuseRetained(q.With(mod).Message); refusal != nil {
+			return *refusal, nil
+		}
 	}
 	if mod.Topic != nil && s.hookTopic(*mod.Topic) != *mod.Topic { // the plugin delays it
 		q.Message.Permit = permitOf(q.Client, q.Message, q.Message.Topic, &v)

@@ -326,7 +326,7 @@ func (c *Conn) detach(now time.Time, withWill bool) {
 	many := cl.Attached(c) && cl.Session().SubscriptionCount() > filterChunk
 	large := withWill && cl.Attached(c) && cl.HasLargeWill()
 	cl.Unlock()
-	if a := c.account(); large && overcommitted(a, 0) {
+	if a := c.account(); large && a.Overcommitted(0) {
 		c.spawn(func() {
 			_ = whenCommitted(context.Background(), a, a.Processors.Lock) // only the context could fail
 			defer a.Processors.Unlock()

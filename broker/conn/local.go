@@ -287,7 +287,7 @@ func checkMessage(cfg *session.Config, maxMessageSize int, m *mqtt.Message) erro
 		return err
 	}
 	if n, most := publishOf(m).Size(mqtt.V5), cfg.PublishLimit(maxMessageSize); n > most {
-		return mqtt.Errorf("conn: publish", mqtt.PacketTooLarge, "the message is too large: %d bytes as a PUBLISH, the limit is %d (max_message_size, max_packet_size, or 1/128 of memory_limit)", n, most)
+		return mqtt.Errorf("conn: publish", mqtt.PacketTooLarge, "the message is too large: %d bytes as a PUBLISH, the limit is %d (max_message_size, max_packet_size, or 1/128 of memory_limit, 1/512 in a cluster)", n, most)
 	}
 	return cfg.CheckPayload(m.Payload)
 }

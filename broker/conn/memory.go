@@ -192,7 +192,7 @@ const lenience = 8
 // Tenants and users that hold most in all their connections together come first, and of their connections the
 // largest. It reports whether it has ended any. Called without any lock.
 func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
-	list := rank(s.holders(now))
+	list := rank(s.withoutSmallTenants(s.holders(now)))
 	freed := int64(0)
 	for _, h := range list {
 		if h.stalled && freed < x.Stopped {
@@ -207,6 +207,25 @@ func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
 		}
 	}
 	return ended
+}
+
+// protectedShare is the divisor of memory_limit that gives the memory which Shed leaves to the tenants, in equal parts.
+const protectedShare = 16
+
+// withoutSmallTenants removes the holders of tenants that are within their part of protectedShare, unless they are stalled. The
+// memory is then elsewhere, for example in the store, and their clients must not pay for that.
+func (s *Server) withoutSmallTenants(list []holder) []holder {
+	tenants, held := s.Tenants.All(), map[mqtt.Principal]int64{}
+	if len(tenants) == 0 {
+		return list
+	}
+	for _, h := range list {
+		held[h.party] += int64(h.bytes)
+	}
+	part := s.partOfMemory(protectedShare)() / int64(len(tenants))
+	return slices.DeleteFunc(list, func(h holder) bool {
+		return !h.stalled && held[h.party] <= part && tenants[h.party.Identity().Mountpoint] != nil
+	})
 }
 
 // ShedExcess ends the largest connections of each party (ledger.Ledger.Party) until they have freed its bytes in excess, which it

@@ -2,15 +2,18 @@ package conn
 
 import (
 	"net/netip"
+	"runtime"
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
 // ChargeTo opens the server's pools in a ledger. It must be called after Ledger.LimitTenants, and before the first connection.
 func (s *Server) ChargeTo(l *ledger.Ledger) {
 	s.ledger = l
+	s.retainedReaders = make(tenancy.Semaphore, 2*runtime.GOMAXPROCS(0))
 	s.connections = l.Pool(ledger.Budget{Name: "tenant_connections", Resource: ledger.Slots, Migrates: true,
 		TenantLimit: func(mountpoint string) int64 { return s.Tenants.Of(mountpoint).Limits().Connections }})
 	s.queues = l.Pool(ledger.Budget{Name: "queues.long", Resource: ledger.Memory, Limit: s.longQueueLimit, Separate: true})

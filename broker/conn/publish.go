@@ -106,7 +106,7 @@ func (in *reader) decide(now time.Time, on executor, pub *publication, input []b
 		in.sample(t, now, pub)
 	}
 	srv, m := in.conn.srv, pub.burst.Template
-	byTopic := !special(m) && !srv.Trace.On() && (len(m.Properties) == 0 || !srv.exceedsProperties(m)) && (!m.Retain || !srv.exceedsRetainedTopic(m)) &&
+	byTopic := !special(m) && !srv.Trace.On() && (len(m.Properties) == 0 || !srv.exceedsProperties(m)) && (!m.Retain || srv.refuseRetained(m) == nil) &&
 		!srv.exceedsPayload(len(m.Payload)) && !in.chain.SelectsPublish(m.Topic) && in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks)
 	if !byTopic || m.Retain {
 		m = pub.detach()
@@ -159,7 +159,7 @@ func (in *reader) acceptInTurn(pub *publication, byTopic bool) bool {
 		return false
 	}
 	a.Processors.Lock()
-	if overcommitted(a, 0) {
+	if a.Overcommitted(0) {
 		a.Processors.Unlock()
 		_ = whenCommitted(context.Background(), a, a.Processors.Lock) // only the context could fail
 	}
@@ -203,11 +203,11 @@ func (in *reader) extend(pub *publication, input []byte) {
 	if pub.detached() || otherTopic || !burst.Continues(input) || c.routesSingly() || in.batch.Admitted() {
 		return
 	}
+	if c.srv.Router.Derives(burst.Template.Topic) { // the receivers of those messages are not known yet
+		return
+	}
 	limit := 1 + maxDeliveries/max(1, c.srv.Router.Fanout(burst.Template, &in.batch))
 	if c.account() != nil {
-		if c.srv.Router.Derives(burst.Template.Topic) { // the receivers of those messages are not known yet
-			return
-		}
 		limit = 1 + tenantDeliveries/max(1, c.srv.Router.Candidates(burst.Template, &in.batch))
 	}
 	if burst.QoS > mqtt.AtMostOnce {

@@ -63,7 +63,7 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 	releaseLarge := func() {}
 	if stored > smallConnect {
 		releaseLarge, _ = c.srv.largeConnects.Take(context.Background(), c.info.Key.Mountpoint, largeConnects) // only the context could fail
-		for overcommitted(account, 0) && !gaveUp() {
+		for account.Overcommitted(0) && !gaveUp() {
 			time.Sleep(rand.N(commitPause) + time.Millisecond)
 		}
 	}

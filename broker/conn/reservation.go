@@ -288,7 +288,7 @@ func (in *reader) releaseAfterCommit() {
 // session.Machine.PacketLimit.
 func (s *Server) limitName(key string, most int) string {
 	if int64(most) == s.Pressure.Packets().Publish {
-		return fmt.Sprintf("%s, lowered to 1/128 of memory_limit; raise memory_limit to accept larger packets", key)
+		return fmt.Sprintf("%s, lowered to 1/%d of memory_limit; raise memory_limit to accept larger packets", key, s.Pressure.PublishShare())
 	}
 	return key
 }

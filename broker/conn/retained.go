@@ -4,6 +4,7 @@ import (
 	"context"
 	"hash/maphash"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/shrink"
@@ -52,7 +53,7 @@ const firstFilters = 16
 func (c *Conn) appendFirstRetained(now time.Time, pages []retainedPage, jobs []retainJob) []retainedPage {
 	pages = slices.Grow(pages, len(jobs))
 	filters, most := firstFilters, retainPage
-	if c.account() != nil {
+	if c.srv.Registry.RetainedMayBeScarce() {
 		cl := c.lock()
 		if !c.ended && cl.RetainedScarce() { // one small page for all packets
 			filters, most = 1-len(pages), scarcePage
@@ -104,14 +105,9 @@ func (c *Conn) sendFirstRetained(now time.Time, cl *registry.Client, pages []ret
 //
 // Spec: MQTT 5.0 §3.8.4, §3.3.1.3 [MQTT-3.3.1-8].
 func (c *Conn) sendRetained() {
-	var p retainedPage
-	var b store.Batch
-	for most := retainPage; ; most = nextPageSize(p.list) {
+	for most := retainPage; ; {
 		a := c.account()
-		if a != nil { // all of its connections may be waiting for a turn
-			p.list, b.Ops = nil, nil
-		}
-		if overcommitted(a, 0) {
+		if a.Overcommitted(0) {
 			_ = whenCommitted(context.Background(), a, func() {}) // only the context could fail
 		}
 		job, ok := c.nextRetainJob()
@@ -119,23 +115,44 @@ func (c *Conn) sendRetained() {
 			return
 		}
 		now := time.Now()
-		p = retainedPage{job: job, list: p.list[:0]}
 		var after []func()
-		c.withProcessor(true, func() {
-			c.readRetainedPage(now, &p, c.limitPage(most))
-			after = c.deliverNextRetained(now, &p, &b)
-		})
+		after, most = c.sendRetainedPage(now, job, most)
 		c.finishRetained(now, after)
-		b.Reset()
 	}
 }
 
-// limitPage returns how many of most messages are worth reading after the wait for a processor. Thousands of a tenant's connections
+// retainedScratch is the memory of sendRetainedPage. Connections do not keep it, because all of them may be waiting for a turn.
+type retainedScratch struct {
+	page  retainedPage
+	batch store.Batch
+}
+
+var retainedScratches = sync.Pool{New: func() any { return new(retainedScratch) }}
+
+// sendRetainedPage waits for a processor, and delivers up to most messages. It returns the argument of finishRetained, and the size
+// of the next page.
+func (c *Conn) sendRetainedPage(now time.Time, job retainJob, most int) (after []func(), next int) {
+	processors := c.srv.retainedReaders
+	if a := c.account(); a != nil {
+		processors = a.Processors
+	}
+	processors.Lock()
+	defer processors.Unlock()
+	x := retainedScratches.Get().(*retainedScratch)
+	x.page.job = job
+	c.readRetainedPage(now, &x.page, c.limitPage(most))
+	after = c.deliverNextRetained(now, &x.page, &x.batch)
+	next = nextPageSize(x.page.list)
+	clear(x.page.list)
+	x.page = retainedPage{list: x.page.list[:0]}
+	x.batch.Reset()
+	retainedScratches.Put(x)
+	return after, next
+}
+
+// limitPage returns how many of most messages are worth reading after the wait for a processor. Thousands of connections
 // may have waited, and what they read in vain is garbage when memory is shortest. Called without the lock.
 func (c *Conn) limitPage(most int) int {
-	if c.account() == nil {
-		return most
-	}
 	cl := c.lock()
 	defer c.unlock(cl)
 	switch {
@@ -188,7 +205,7 @@ func (c *Conn) deliverRetained(now time.Time, cl *registry.Client, p *retainedPa
 		bytes = b.Size()
 	}
 	for _, m := range p.list {
-		if !c.m.Accepts() && queueLength(cl)+c.m.Pending() > 0 || stores && overcommitted(account, bytes) || cl.Defer(m, retainedDelivery(m, sub), n == 0) {
+		if !c.m.Accepts() && queueLength(cl)+c.m.Pending() > 0 || stores && account.Overcommitted(bytes) || cl.Defer(m, retainedDelivery(m, sub), n == 0) {
 			p.next, p.more = p.job.cursor, true
 			break
 		}

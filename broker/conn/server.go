@@ -96,6 +96,7 @@ type Server struct {
 	largeConnects    fair.Slots
 	serviceCalls     fair.Slots
 	loads            loadSlots
+	retainedReaders  tenancy.Semaphore // replaces tenancy.Account.Processors outside tenants, see sendRetainedPage
 	ledger           *ledger.Ledger
 	connections      *ledger.Pool // by mountpoint, except the default one
 	connectionMemory *ledger.Pool // likewise

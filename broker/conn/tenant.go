@@ -168,16 +168,8 @@ func (c *Conn) afterCommit(done func(error)) func(error) {
 	}
 }
 
-// All clients wait for the same store, so a tenant's publishers pause while their batches have maxUncommitted bytes together.
-const (
-	maxUncommitted = 4 << 20
-	commitPause    = 20 * time.Millisecond
-)
-
-// overcommitted reports whether the batches of an account, which may be nil, reach the limit with so many more bytes.
-func overcommitted(a *tenancy.Account, more int) bool {
-	return a != nil && a.CommitLoad()+int64(more) >= maxUncommitted
-}
+// commitPause is the longest pause of a client before it checks again whether its tenant is overcommitted.
+const commitPause = 20 * time.Millisecond
 
 // whenCommitted calls publish when the batches of an account, which may be nil, have room. It is for publishers that have no
 // connection to pause, and admits one at a time.
@@ -190,7 +182,7 @@ func whenCommitted(ctx context.Context, a *tenancy.Account, publish func()) erro
 			return ctx.Err()
 		}
 	}
-	for overcommitted(a, 0) {
+	for a.Overcommitted(0) {
 		select {
 		case <-time.After(busyPause):
 		case <-ctx.Done():
@@ -211,7 +203,7 @@ func (c *Conn) awaitsTenant(now time.Time, first byte) bool {
 	commits := t == packet.TypePublish || t == packet.TypeSubscribe || t == packet.TypeUnsubscribe
 	// Acknowledgements are stored too, and the next message may be refused and stored for another member.
 	acks := t == packet.TypePuback || t == packet.TypePubrec || t == packet.TypePubrel || t == packet.TypePubcomp
-	waits := commits && overcommitted(a, 0) || acks && a.FarBehind()
+	waits := commits && a.Overcommitted(0) || acks && a.FarBehind()
 	if !waits && (commits || t == packet.TypeAuth) && c.srv.overworked(a) && c.reservation() == nil {
 		waits, pause = true, workPause
 	}
@@ -289,10 +281,10 @@ func (s *Server) LimitFanout(m *mqtt.Message, b *router.Batch) {
 
 // AdmitDerived is router.Router.AdmitDerived. It applies the limits of a tenant.
 func (s *Server) AdmitDerived(m *mqtt.Message, b *router.Batch) bool {
-	if s.exceedsRetainedTopic(m) {
+	if refusal := s.refuseRetained(m); refusal != nil {
 		s.Metrics.RetainRefused.Inc(1)
 		s.Log.Warn("a message that a plugin has derived is not published", "mountpoint", m.Mountpoint, "client_id", m.Publisher.ClientID,
-			"reason", longRetainedTopic.Reason)
+			"reason", refusal.Reason)
 		return false
 	}
 	s.LimitFanout(m, b)
@@ -356,9 +348,24 @@ func (s *Server) refuseNames(c *hook.Client) *hook.Verdict {
 var longRetainedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
 	Reason: fmt.Sprintf("the topic of a tenant's retained message may have %d bytes", registry.MaxTenantKey)}
 
-// exceedsRetainedTopic reports whether a message must be refused with longRetainedTopic.
-func (s *Server) exceedsRetainedTopic(m *mqtt.Message) bool {
-	return m.Retain && len(m.Topic) > registry.MaxTenantKey && s.Tenants.Of(m.Mountpoint) != nil
+// maxClusterRetained limits the payload and properties of a tenant's retained message in a cluster, in bytes. Every node commits it as
+// one entry of its replicated log, and the commits of all tenants wait behind that.
+const maxClusterRetained = 1 << 20
+
+var largeRetained = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
+	Reason: fmt.Sprintf("in a cluster, a tenant's retained message may have %d bytes of payload and properties; split it, or publish it without RETAIN",
+		maxClusterRetained)}
+
+// refuseRetained returns the refusal of a tenant's retained message whose topic or content is too large, or nil.
+func (s *Server) refuseRetained(m *mqtt.Message) *hook.Verdict {
+	switch {
+	case !m.Retain || s.Tenants.Of(m.Mountpoint) == nil:
+	case len(m.Topic) > registry.MaxTenantKey:
+		return &longRetainedTopic
+	case len(m.Payload)+len(m.Properties) > maxClusterRetained && s.Registry.Coordinator != nil:
+		return &largeRetained
+	}
+	return nil
 }
 
 // tenantPasses is backoff.Logins.MaxPasses for a tenant.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
 )
@@ -22,7 +23,7 @@ func (s *Server) unlessWillWaits(key mqtt.SessionKey, m *mqtt.Message, publish f
 		return
 	}
 	a.IfTimeLeft(func() {
-		if a == nil || a.WaitingWills.Load() == 0 && !overcommitted(a, -maxUncommitted) || s.Router.Candidates(m, new(router.Batch)) < wideWill {
+		if a == nil || a.WaitingWills.Load() == 0 && !a.Overcommitted(-tenancy.MaxCommitLoad) || s.Router.Candidates(m, new(router.Batch)) < wideWill {
 			publish()
 		}
 	})

@@ -204,6 +204,9 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.Tenants = p.tenants
 	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil },
 		DiskRoom: p.Pressure.DiskRoom, ShortDisk: p.Pressure.ShortDisk}
+	if !p.failedOver {
+		b.Tenants.AbsentNodes = b.Ledger.AbsentNodes
+	}
 	clustered := func() bool { return p.failedOver || p.Shared != nil && p.Shared.Clustered() }
 	b.Ledger.LimitTenants(func() int64 {
 		_, limit := p.Pressure.Memory()
@@ -214,6 +217,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	})
 	if clustered() {
 		b.Ledger.LimitReplicated()
+		p.Pressure.SetClustered()
 	}
 	if chain == nil {
 		chain = b.chain.Load

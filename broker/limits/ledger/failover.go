@@ -14,6 +14,9 @@ func (l *Ledger) SetAbsentNodes(n int) {
 	l.absent.Store(int64(n))
 }
 
+// AbsentNodes returns the number of SetAbsentNodes.
+func (l *Ledger) AbsentNodes() int64 { return l.absent.Load() }
+
 // NodesAreAbsent reports whether the number of SetAbsentNodes is above 0.
 func (l *Ledger) NodesAreAbsent() bool { return l.absent.Load() > 0 }
 

@@ -9,6 +9,25 @@ const (
 	receiveShare = 16   // all large packets that are being received and stored
 )
 
+// clusterStores divides the largest PUBLISH in a cluster. A machine there has the replicas of three nodes and their journal, and
+// each of these stores keeps its own copies.
+const clusterStores = 4
+
+// SetClustered records that the machine is part of a cluster. w may be nil.
+func (w *Watch) SetClustered() {
+	if w != nil {
+		w.clustered.Store(true)
+	}
+}
+
+// PublishShare returns the divisor of memory_limit that gives PacketLimits.Publish. w may be nil.
+func (w *Watch) PublishShare() int64 {
+	if w != nil && w.clustered.Load() {
+		return packetShare * clusterStores
+	}
+	return packetShare
+}
+
 // Expansion is how many times more memory a SUBSCRIBE or another control packet can take than a
 // PUBLISH of the same size. Each topic filter of a few bytes becomes several structures.
 const Expansion = 32
@@ -33,6 +52,6 @@ func (w *Watch) Packets() PacketLimits {
 	if w.Level() >= High { // the copies of a full share would not fit into the rest
 		receiving /= 2
 	}
-	return PacketLimits{Publish: max(minPacket, limit/packetShare),
+	return PacketLimits{Publish: max(minPacket, limit/w.PublishShare()),
 		Control: max(minPacket, limit/controlShare), Receiving: receiving}
 }

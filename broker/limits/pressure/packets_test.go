@@ -12,3 +12,12 @@ func TestPackets_High(t *testing.T) {
 		t.Errorf("%+v with ample memory, %+v at 81 %%", ample, short)
 	}
 }
+
+func TestPackets_Clustered(t *testing.T) {
+	for limit, want := range map[int64]int64{64 << 20: minPacket, 512 << 20: 1 << 20} {
+		w := NewFixed(0, limit)
+		if w.SetClustered(); w.Packets().Publish != want {
+			t.Errorf("with a limit of %d: %+v", limit, w.Packets())
+		}
+	}
+}

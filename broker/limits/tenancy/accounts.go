@@ -31,6 +31,9 @@ func NoLimits() Limits {
 // Accounts has the accounts of all tenants. Safe for concurrent use; its locks are leaves. The zero value has none, and
 // so has nil.
 type Accounts struct {
+	// AbsentNodes is ledger.Ledger.AbsentNodes. A tenant gets its MessageRate once more for each. Set it before the first Update; it may be nil.
+	AbsentNodes func() int64
+
 	all      atomic.Pointer[map[string]*Account] // immutable
 	mu       sync.Mutex                          // serializes Update
 	whenFull atomic.Int64                        // of the broker
@@ -70,7 +73,7 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1), Loading: make(Semaphore, 2),
 				Redistributing: make(Semaphore, 1), HandingOver: make(Semaphore, 1), Ending: make(Semaphore, 1),
 				Reviewing: make(Semaphore, 1), Reauthorizing: make(Semaphore, 8),
-				Registering: make(Semaphore, 64)}
+				Registering: make(Semaphore, 64), absentNodes: s.AbsentNodes}
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
 			all[mountpoint].paidUntil.Store(0)
@@ -118,7 +121,8 @@ type Account struct {
 	// which ends expired sessions and publishes delayed wills.
 	Results, Timers Queue
 
-	limits atomic.Pointer[Limits]
+	limits      atomic.Pointer[Limits]
+	absentNodes func() int64 // may be nil
 	// paidUntil is the beat.Stamp at which the messages so far would have been within the rate.
 	paidUntil atomic.Int64
 	// busyUntil is the same for the time of IfTimeLeft.
@@ -128,7 +132,7 @@ type Account struct {
 }
 
 // farBehind is twice the bytes of Uncommitted at which publishers pause.
-const farBehind = 8 << 20
+const farBehind = 2 * MaxCommitLoad
 
 // FarBehind reports whether so much is Uncommitted that also work which only moves messages must wait. It is false for nil.
 func (a *Account) FarBehind() bool { return a != nil && a.Uncommitted.Load() >= farBehind }
@@ -165,14 +169,20 @@ const (
 // when times are out of order, a rate.Limiter grants the tokens of the same interval again.
 func (a *Account) Pace(now time.Time) (wait time.Duration) {
 	rate := a.Limits().MessageRate
-	for rate != Unlimited {
+	if rate == Unlimited {
+		return 0
+	}
+	interval := time.Second / time.Duration(rate)
+	if a.absentNodes != nil {
+		interval /= time.Duration(1 + a.absentNodes())
+	}
+	for {
 		old := a.paidUntil.Load()
-		debt := min(max(0, time.Duration(old-beat.Stamp(now)))+time.Second/time.Duration(rate), maxDebt)
+		debt := min(max(0, time.Duration(old-beat.Stamp(now)))+interval, maxDebt)
 		if a.paidUntil.CompareAndSwap(old, beat.Stamp(now)+int64(debt)) {
 			return max(0, debt-burst)
 		}
 	}
-	return 0
 }
 
 // Wait returns how long the tenant is above its rate.

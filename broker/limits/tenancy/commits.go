@@ -14,6 +14,14 @@ const (
 // CommitLoad returns the bytes by which the tenant's publishers are paused.
 func (a *Account) CommitLoad() int64 { return a.Uncommitted.Load() + a.Surcharge.Load() }
 
+// MaxCommitLoad is the CommitLoad from which a tenant's writers pause, because all clients wait for the same store.
+const MaxCommitLoad = 4 << 20
+
+// Overcommitted reports whether the tenant reaches MaxCommitLoad with so many more bytes. It is false for nil.
+func (a *Account) Overcommitted(more int) bool {
+	return a != nil && a.CommitLoad()+int64(more) >= MaxCommitLoad
+}
+
 // Rest is called at the end of a commit, while its bytes still count. It keeps them in Surcharge for some time, which is at least least.
 func (a *Account) Rest(bytes int64, began time.Time, least time.Duration) {
 	rest := least

@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -212,14 +213,19 @@ func withMemory(t *testing.T, limit int64) *brokertest.Broker {
 
 // TestRetainedWaitForMemory: unread retained messages are bounded before any census, and all arrive in the end.
 func TestRetainedWaitForMemory(t *testing.T) {
-	t.Run("QoS 0", func(t *testing.T) { testRetainedWaitForMemory(t, mqtt.AtMostOnce, 1000, 36<<10) }) // with the buffer of the transport
-	t.Run("QoS 1", func(t *testing.T) { testRetainedWaitForMemory(t, mqtt.AtLeastOnce, 1, 4<<10) })
+	for who, transport := range map[string]int{"tenant": 32 << 10, "user": 64 << 10} { // bytes of its buffer
+		t.Run(who+", QoS 0", func(t *testing.T) { testRetainedWaitForMemory(t, who, mqtt.AtMostOnce, 1000, transport+4<<10) })
+		t.Run(who+", QoS 1", func(t *testing.T) { testRetainedWaitForMemory(t, who, mqtt.AtLeastOnce, 1, 4<<10) })
+	}
 }
 
-func testRetainedWaitForMemory(t *testing.T, qos mqtt.QoS, size, perClient int) {
+func testRetainedWaitForMemory(t *testing.T, who string, qos mqtt.QoS, size, perClient int) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit, messages, subscribers = 4 << 20, 200, 20
 		b := withMemory(t, limit)
+		if who == "user" {
+			says(t, b, "tenant delete mountpoint=acme", "Done")
+		}
 		p, _ := b.Connect(clean("p"))
 		for i := range messages {
 			p.Publish(packet.Publish{Topic: fmt.Sprint(i), QoS: mqtt.AtLeastOnce, Retain: true, Payload: fmt.Appendf(nil, "%*s", size, "x")})
@@ -277,6 +283,46 @@ func TestExcessIsShedOnce(t *testing.T) {
 		}
 		if n := b.Metrics.ConnectionsShed.Count(); n == 0 || n > subscribers*2/3 {
 			t.Errorf("%d of %d connections are closed, want about half", n, subscribers)
+		}
+	})
+}
+
+// TestShedSparesSmallTenants: a tenant's clients are not closed for memory that they do not hold.
+func TestShedSparesSmallTenants(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 4 << 20
+		b := withMemory(t, limit)
+		p, _ := b.Connect(clean("p"))
+		s, _ := b.Connect(clean("s"))
+		s.Subscribe(mqtt.AtLeastOnce, "t")
+		for want, size := range []int{80 << 10, 200 << 10} {
+			p.Publish(packet.Publish{Topic: "t", QoS: mqtt.AtLeastOnce, Payload: make([]byte, size)})
+			synctest.Wait()
+			b.Server.Shed(time.Now(), pressure.Shortage{Stopped: limit, Any: limit})
+			if n := b.Metrics.ConnectionsShed.Count(); n != int64(want) {
+				t.Errorf("after %d bytes, %d connections are closed", size, n)
+			}
+		}
+	})
+}
+
+// TestQueueMoveWaitsForCommits: it writes as much as a publisher, so it pauses like one.
+func TestQueueMoveWaitsForCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := withMemory(t, 64<<20)
+		for _, id := range []string{"from", "to"} {
+			c, _ := b.Connect(packet.Connect{Version: mqtt.V311, ClientID: id})
+			c.Subscribe(mqtt.AtLeastOnce, id)
+			c.Close()
+		}
+		synctest.Wait()
+		p, _ := b.Connect(clean("p"))
+		p.Publish(packet.Publish{Topic: "from", QoS: mqtt.AtLeastOnce})
+		began := time.Now()
+		b.Tenants.Of("acme").Rest(tenancy.MaxCommitLoad, began, time.Second)
+		says(t, b, "queue move client-id=from to=to --mountpoint=acme --yes", "1 messages moved")
+		if time.Since(began) < time.Second {
+			t.Error("the command has not waited")
 		}
 	})
 }

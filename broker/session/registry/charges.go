@@ -20,7 +20,7 @@ type pools struct {
 	short  *ledger.Pool // the first shortQueue messages of each stored session
 	pinned *ledger.Pool // memory that CountUsers has measured
 
-	retained *ledger.Pool // memory of the sessions of tenants that receive retained messages, see Client.reserveRetained
+	retained *ledger.Pool // memory of the sessions that receive retained messages, see Client.reserveRetained
 }
 
 const (
@@ -162,7 +162,9 @@ func (c *Client) storeRoom() int64 {
 func (c *Client) settle() {
 	n, x := c.messageBytes(), c.messages
 	if x != nil && x.retained > 0 {
-		c.setCharge(c.reg.pools.retained, &x.retained, min(x.retained, c.deliveryMemory()))
+		if held := c.deliveryMemory(); held <= x.retained/2 { // not for each acknowledgement
+			c.setCharge(c.reg.pools.retained, &x.retained, held)
+		}
 	}
 	change := n - x.total()
 	if change == 0 && (x == nil || !c.dead) { // the buffers of a connection may be charged without any message

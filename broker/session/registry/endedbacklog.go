@@ -154,10 +154,12 @@ func (r *Registry) passEndedPage(c *Client, x *endedBacklog) (int, error) {
 	if x.awaited != nil && full(x.awaited) { // which may be slow, and must not hold up other groups
 		return 0, r.Store.Refuses(false)
 	}
+	ending := r.ending
 	if a := r.Tenants.Of(x.Session.Mountpoint); a != nil {
-		a.Ending.Lock()
-		defer a.Ending.Unlock()
+		ending = a.Ending
 	}
+	ending.Lock()
+	defer ending.Unlock()
 	if r.isClosed() {
 		return 0, context.Canceled
 	}

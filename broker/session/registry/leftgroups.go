@@ -40,6 +40,7 @@ func (x *leftGroups) note(it mqtt.Queued) {
 
 func (x *leftGroups) step() {
 	c, r := x.client, x.client.reg
+	defer r.reservePage(c.key.Mountpoint)()
 	var b store.Batch
 	var l session.Backlog
 	c.Lock()

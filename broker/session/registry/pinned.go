@@ -16,8 +16,10 @@ const (
 	// memory_limit divided by minPinnedShare.
 	pinnedShare    = 4
 	minPinnedShare = 32
-	// A tenant's sessions may hold memory_limit divided by retainedShare in retained messages, and a scarceGranule each.
-	retainedShare = 16
+	// A party's sessions may hold memory_limit divided by retainedShare in retained messages. Users outside tenants may be many, so they
+	// also stop when all sessions hold memory_limit divided by allRetainedShare. Each session gets a scarceGranule in any case.
+	retainedShare    = 16
+	allRetainedShare = 8
 	// sharedPayload is the size in bytes from which a payload counts once for all its receivers.
 	sharedPayload = 128
 	// EntryBytes is the memory of a message in a session beyond mqtt.Message.Size: its entry in a list that grows by doubling.
@@ -165,28 +167,30 @@ func (c *Client) exceedsScarceGranule() bool {
 	return c.OverAllowance() && c.messageMemory() > scarceGranule && c.reg.Tenants.Of(c.key.Mountpoint) != nil
 }
 
-// RetainedScarce reports whether the client belongs to a tenant whose sessions get retained messages only a scarceGranule at a time.
-func (c *Client) RetainedScarce() bool {
-	if c.reg.Tenants.Of(c.key.Mountpoint) == nil {
-		return false
-	}
-	_, limit := c.reg.memory()
-	return c.OverAllowance() || limit > 0 && c.reg.pools.retained.UsedIn(c.key.Mountpoint) >= limit/retainedShare
+// RetainedMayBeScarce is false if Client.RetainedScarce is false for all clients. It takes no lock.
+func (r *Registry) RetainedMayBeScarce() bool {
+	_, limit := r.memory()
+	return r.census.confined.Load() != nil || limit > 0 && r.pools.retained.Used() >= limit/retainedShare
 }
 
-// reserveRetained reports whether the session has room for another retained message, and charges it in steps of a scarceGranule.
+// RetainedScarce reports whether the client gets retained messages only a scarceGranule at a time.
+func (c *Client) RetainedScarce() bool {
+	_, limit := c.reg.memory()
+	pool := c.reg.pools.retained
+	return c.reg.RetainedMayBeScarce() &&
+		(c.OverAllowance() || pool.UsedByParty(c.payer) >= limit/retainedShare ||
+			pool.Used() >= limit/allRetainedShare && c.reg.Tenants.Of(c.key.Mountpoint) == nil)
+}
+
+// reserveRetained reports whether the session has room for another retained message, and charges some further ones in advance.
 // CountUsers would come too late: a SUBSCRIBE of a few bytes makes the broker copy thousands of messages.
 func (c *Client) reserveRetained() bool {
-	if c.reg.Tenants.Of(c.key.Mountpoint) == nil {
-		return true
-	}
-	n, x := c.deliveryMemory(), c.ensureCharges()
-	switch {
-	case n <= scarceGranule || n < x.retained:
+	switch n := c.deliveryMemory(); {
+	case n <= scarceGranule || c.messages != nil && n < c.messages.retained:
 	case c.RetainedScarce():
 		return false
 	default:
-		c.setCharge(c.reg.pools.retained, &x.retained, n+scarceGranule)
+		c.setCharge(c.reg.pools.retained, &c.ensureCharges().retained, n+min(n/2, granule))
 	}
 	return true
 }

@@ -104,6 +104,8 @@ type Registry struct {
 	// abandoned is set once Detach must do nothing, see Abandon.
 	abandoned atomic.Bool
 	passes    passes
+	passing   tenancy.Semaphore // see reservePage
+	ending    tenancy.Semaphore // tenancy.Account.Ending for all other mountpoints
 	backlogs  groupBacklogs
 	ended     sync.Map      // of struct{}, by the name of each endedBacklog that is being passed on
 	closed    chan struct{} // closed by Close
@@ -122,6 +124,7 @@ type shard struct {
 // New returns an empty registry. The caller calls Close.
 func New(d Deps) *Registry {
 	r := &Registry{Deps: d, seed: maphash.MakeSeed(), closed: make(chan struct{}),
+		passing: make(tenancy.Semaphore, commonPages), ending: make(tenancy.Semaphore, commonPages),
 		passes: passes{next: map[passKey]passKind{}, full: map[groupKey]time.Time{}}}
 	r.openPools()
 	r.fullQueues.added = make(chan struct{}, 1)

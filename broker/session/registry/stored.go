@@ -42,6 +42,18 @@ func (r *Registry) firstPage(key mqtt.SessionKey, l session.Backlog) (page []mqt
 	return page, err
 }
 
+// commonPages is the number of pages of backlogs that all mountpoints outside tenants pass on at a time, for each of two purposes.
+const commonPages = 8
+
+// reservePage waits until a task of tenancy.Account.Later may have a page in memory. A tenant runs one such task at a time anyway.
+func (r *Registry) reservePage(mountpoint string) (release func()) {
+	if r.Tenants.Of(mountpoint) != nil {
+		return func() {}
+	}
+	r.passing.Lock()
+	return r.passing.Unlock
+}
+
 // readEnded handles the backlog of a session that has ended. It must be called before b, which deletes the session, is
 // submitted, and without any lock. The messages are only counted, unless hooks or share groups need them. Then the first
 // page is added to f, and b keeps the others stored until they follow in the background, after finish.
@@ -278,7 +290,15 @@ func (c *Client) passOn(x *pass) (more bool) {
 		return true
 	}
 	x.polls.Reset()
-	x.wait, l.After = 0, max(l.After, x.after)
+	x.wait = 0
+	if ok {
+		defer r.reservePage(c.key.Mountpoint)()
+		if r.isClosed() {
+			return false
+		}
+		l, ok = c.sharedBacklog(share, permanently) // it may have changed during the wait
+	}
+	l.After = max(l.After, x.after)
 	var page []mqtt.Queued
 	if ok {
 		page, _ = r.firstPage(c.key, l) // unreadable messages stay in the session

@@ -298,3 +298,20 @@ func TestTenants_RemainderIsReleased(t *testing.T) {
 		})
 	}
 }
+
+// TestTenants_LargeRetained: a retained message that would hold up the stores of all nodes is refused.
+func TestTenants_LargeRetained(t *testing.T) {
+	withTenants(t, 2, clustertest.Options{}, func(t *testing.T, x tenants) {
+		for _, row := range []struct {
+			id              string
+			size            int
+			retain, refused bool
+		}{{"acme-a", 1 << 20, true, false}, {"acme-b", 1<<20 + 1, true, true}, {"acme-c", 1<<20 + 1, false, false}, {"other-d", 1<<20 + 1, true, false}} {
+			c, _ := x.Node(1).Connect(packet.Connect{Version: mqtt.V5, ClientID: row.id, CleanStart: true})
+			code := c.Publish(packet.Publish{Topic: "t", QoS: mqtt.AtLeastOnce, Retain: row.retain, Payload: make([]byte, row.size)})
+			if (code == mqtt.QuotaExceeded) != row.refused {
+				t.Errorf("%+v: %v", row, code)
+			}
+		}
+	})
+}

@@ -3,11 +3,13 @@
 package security
 
 import (
+	"bytes"
 	"cmp"
 	"compress/zlib"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
@@ -39,6 +41,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
@@ -55,8 +58,10 @@ type resource struct {
 	// exhaust asks for more than there is, and reports whether it has met a limit.
 	exhaust func(acme *tenant) bool
 	// use is what a client of another tenant must be able to do meanwhile, in addition to tenant.work. It may be nil.
-	use     func(beta *tenant) error
-	restart bool // the data is stored, so the other tenant is tried after a restart too
+	use      func(beta *tenant) error
+	restart  bool // the data is stored, so the other tenant is tried after a restart too
+	outside  bool // a flood that is repeated by a user outside a tenant
+	noTenant bool // this is that repetition
 }
 
 var resources = []resource{
@@ -413,7 +418,7 @@ var floods = []resource{
 		}
 		return timetest.Until(time.Minute, func() bool { return x.counted("connections_shed") > 0 })
 	}},
-	{name: "small retained messages for clients that do not read", exhaust: func(x *tenant) bool {
+	{name: "small retained messages for clients that do not read", outside: true, exhaust: func(x *tenant) bool {
 		x.client().retainAll(5000, func(i int) (string, []byte) { return fmt.Sprint("t/", i), noise[:1] })
 		var subscribers []peer
 		for range 3000 {
@@ -422,7 +427,7 @@ var floods = []resource{
 		for _, c := range subscribers {
 			x.check(c.Send(subscribePacket("t/#")))
 		}
-		return !refused(2000, func(int) error { return x.do("tenant/show") }) && x.counted("queue_message_in") < 3000*500
+		return !refused(2000, func(int) error { return x.do("user/show") }) && x.counted("queue_message_in") < 3000*500
 	}},
 	{name: "small messages for clients that do not read", exhaust: func(x *tenant) bool {
 		for range 8000 {
@@ -553,7 +558,7 @@ var floods = []resource{
 		}
 		return true
 	}},
-	{name: "Sparkplug certificates", exhaust: func(x *tenant) bool {
+	{name: "Sparkplug certificates", outside: true, exhaust: func(x *tenant) bool {
 		for range 3000 {
 			c, err := x.connect(packet.Connect{SessionExpiry: 3600})
 			x.check(err)
@@ -667,7 +672,7 @@ var floods = []resource{
 		return c.subscribe(fmt.Sprintf("$share/%060000d/t", 0)) != nil &&
 			timetest.Until(time.Minute, func() bool { return x.counted("queue_message_in") >= 20*40 })
 	}},
-	{name: "share groups with a backlog", exhaust: func(x *tenant) bool {
+	{name: "share groups with a backlog", outside: true, exhaust: func(x *tenant) bool {
 		var filters []string
 		for i := range 2000 {
 			filters = append(filters, fmt.Sprint("$share/g/", i))
@@ -681,7 +686,7 @@ var floods = []resource{
 		x.check(c.Send(&packet.Unsubscribe{PacketID: 2, Filters: filters[1:]}))
 		return !refused(100, func(int) error { return x.work() }) // meanwhile the backlog is searched for each group
 	}},
-	{name: "a large message that share groups pass on", exhaust: func(x *tenant) bool {
+	{name: "a large message that share groups pass on", outside: true, exhaust: func(x *tenant) bool {
 		var groups []string
 		for i := range 500 {
 			groups = append(groups, fmt.Sprintf("$share/%d/t", i))
@@ -741,7 +746,7 @@ var floods = []resource{
 			all.Wait()
 			return x.rises("script_errors")
 		}},
-	{name: "webhook requests", exhaust: func(x *tenant) bool {
+	{name: "webhook requests", outside: true, exhaust: func(x *tenant) bool {
 		var large atomic.Int32
 		endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if n, _ := io.Copy(io.Discard, r.Body); n > int64(len(noise)) {
@@ -760,6 +765,43 @@ var floods = []resource{
 		x.check(x.client().publish("t", noise, false))
 		return timetest.Until(time.Minute, func() bool { return large.Load() == 200 })
 	}, set: []string{"plugins.webhooks=on"}},
+	{name: "HTTP publish", exhaust: func(x *tenant) bool {
+		key := x.broker.Admin(x.t, "api-key", "create", "mountpoint=acme", "scope=httppub")[0]
+		x.check(x.client().subscribe("t"))
+		var all sync.WaitGroup
+		var statuses sync.Map
+		for i := range 600 {
+			all.Go(func() {
+				q, _ := http.NewRequest(http.MethodPost, fmt.Sprintf("http://%s/restmqtt/api/v1/publish?topic=t&qos=1&client_id=%d&user=%s&password=pw",
+					x.broker.Ready["http.publish"], i, x.user), bytes.NewReader(noise))
+				q.Header.Set("X-Api-Key", key)
+				if resp, err := http.DefaultClient.Do(q); err == nil {
+					statuses.Store(resp.StatusCode, resp.Body.Close())
+				}
+			})
+		}
+		all.Wait()
+		_, published := statuses.Load(http.StatusOK)
+		return published
+	}, set: []string{"listener.http.publish=127.0.0.1:0", "listener.http.publish.http_modules=[http_pub]"}},
+	{name: "TLS connections", exhaust: func(x *tenant) bool {
+		pair, port := certtest.NewCA(x.t, "authority").Issue(x.t, "broker", nil), e2etest.FreePort(x.t)
+		x.broker.Admin(x.t, "listener", "start", "address=127.0.0.1", "port="+port, "--mountpoint=acme", "--ssl", "--certfile="+pair.CertFile, "--keyfile="+pair.KeyFile)
+		return refused(5000, func(i int) error {
+			nc, err := tls.Dial("tcp", "127.0.0.1:"+port, &tls.Config{InsecureSkipVerify: true})
+			x.check(err)
+			x.t.Cleanup(func() { _ = nc.Close() })
+			if i%2 == 1 { // it never logs in
+				return nil
+			}
+			err = peer{client.New(nc, mqtt.V5)}.exchange(&packet.Connect{Version: mqtt.V5, ClientID: fmt.Sprint(i), HasUsername: true, Username: x.user,
+				HasPassword: true, Password: []byte("pw")})
+			if i == 0 {
+				x.check(err)
+			}
+			return err
+		})
+	}},
 	{name: "request headers", exhaust: func(x *tenant) bool {
 		head := fmt.Sprintf("POST /api/v1/user/import HTTP/1.1\r\nHost: h\r\nX-Api-Key: %s\r\nContent-Length: 1000\r\n", x.key)
 		for i := range 2000 {
@@ -792,6 +834,10 @@ var floods = []resource{
 func TestAcceptance_ResourceFloods(t *testing.T) {
 	for _, r := range floods {
 		t.Run(r.name, func(t *testing.T) { r.run(t, 256<<20) })
+		if r.outside {
+			r.noTenant = true
+			t.Run(r.name+" outside a tenant", func(t *testing.T) { r.run(t, 256<<20) })
+		}
 	}
 }
 
@@ -833,6 +879,9 @@ func (r resource) run(t *testing.T, minFree int64) {
 	}
 	d := e2etest.StartProcess(t, dir, append(set, r.set...)...)
 	acme, beta := newTenant(t, d, "acme"), newTenant(t, d, "beta")
+	if r.noTenant {
+		d.Admin(t, "tenant", "delete", "mountpoint=acme")
+	}
 	serve := func() {
 		err := beta.work()
 		if err == nil && r.use != nil {
@@ -855,28 +904,28 @@ func (r resource) run(t *testing.T, minFree int64) {
 				serve()
 			}
 		})
-		if !r.exhaust(acme) {
+		if !r.exhaust(acme) && !r.noTenant { // some limits are for tenants only
 			t.Errorf("the greedy tenant has met no limit:\n%s", strings.Join(d.Admin(t, "ledger", "show"), "\n"))
 		}
 	}()
 	serve()
-	checkPeakMemory(t, d)
+	checkPeakMemory(t, d, memoryLimit)
 	if r.restart {
 		d.Stop()
 		beta.broker = e2etest.StartProcess(t, dir, append(set, r.set...)...)
 		serve()
-		checkPeakMemory(t, beta.broker)
+		checkPeakMemory(t, beta.broker, memoryLimit)
 	}
 }
 
-func checkPeakMemory(t *testing.T, d *e2etest.Process) {
+func checkPeakMemory(t *testing.T, d *e2etest.Process, limit int) {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", d.Cmd.Process.Pid))
 	_, peak, _ := strings.Cut(string(status), "VmHWM:")
 	var kB int
-	if _, err := fmt.Sscan(peak, &kB); err != nil || kB > memoryLimit>>10 {
+	if _, err := fmt.Sscan(peak, &kB); err != nil || kB > limit>>10 {
 		t.Errorf("the broker has exceeded memory_limit (%v)", err)
 	}
-	t.Logf("peak memory: %d of %d MB", kB>>10, memoryLimit>>20)
+	t.Logf("peak memory: %d of %d MB", kB>>10, limit>>20)
 }
 
 func freeDisk(t *testing.T, dir string) int64 {
