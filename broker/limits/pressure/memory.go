@@ -55,6 +55,9 @@ func collect(all bool) bool {
 // run releases unused memory to the system if there is much and little is being allocated, as after
 // many clients have connected. It reports whether it did.
 func (sc *scavenger) run(now time.Time) bool {
+	if now.Sub(sc.at) < interval/2 { // under load, samples can follow each other so closely that nothing is allocated between them
+		return false
+	}
 	s := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"}, {Name: "/gc/heap/live:bytes"}}
 	metrics.Read(s)
 	allocated, objects, free, live := s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64(), s[3].Value.Uint64()
