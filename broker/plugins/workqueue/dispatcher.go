@@ -32,7 +32,7 @@ type job struct {
 	entry    spool.Entry
 	memory   *ledger.Hold // charged to its latest subscriber until it is removed
 	failures int
-	denied   bool // a subscriber was not permitted to receive it
+	deniedAt time.Time // when a subscriber was first not permitted to receive it
 
 	pool, serial, subscriber uint64 // of the lease; pool is 0 without one
 
@@ -68,7 +68,8 @@ type dispatcher struct {
 	pools    map[uint64]time.Time // when each has last called
 	due      time.Time            // the next end of a delay; zero = none
 	rescued  time.Time            // when a denied job was last completed
-	blocked  time.Time            // when a job was last denied while no new one could be leased
+	examined time.Time            // when blocked was set
+	blocked  bool                 // see deniedJobsBlockLocked
 
 	spent   []*ledger.Hold // the memory of the finished jobs that are not removed yet
 	starved bool           // a job was withheld for lack of memory since the last removal
@@ -290,7 +291,7 @@ func (d *dispatcher) settleLocked(now time.Time, settings *active, pool uint64, 
 		return
 	case x.Outcome == completed: // even after the end of its lease
 		d.queue.counts.completed.Add(1)
-		if j.denied {
+		if !j.deniedAt.IsZero() {
 			d.rescued = now
 		}
 		d.finishLocked(j, "")
@@ -340,26 +341,42 @@ func (d *dispatcher) settleLocked(now time.Time, settings *active, pool uint64, 
 // denyLocked keeps a job for a subscriber that may receive it. That is no attempt. The job becomes a dead letter only if it blocks
 // newer ones, and no denied job has been completed for denyDelay.
 func (d *dispatcher) denyLocked(now time.Time, j *job, reason string) {
-	_, again := j.avoid[j.subscriber]
-	if len(d.jobs) >= maxReturned || d.starved {
-		d.blocked = now
+	if j.deniedAt.IsZero() {
+		j.deniedAt = now
 	}
-	if again && now.Sub(d.blocked) < denyDelay/2 && now.Sub(d.rescued) >= denyDelay {
+	if now.Sub(j.deniedAt) >= denyDelay && now.Sub(d.rescued) >= denyDelay && d.deniedJobsBlockLocked(now) {
 		d.finishLocked(j, reason)
 		return
 	}
 	if j.avoid == nil {
 		j.avoid = map[uint64]time.Time{}
 	}
-	if !again && (len(j.avoid) >= pageEntries || j.memory.Admit(avoidBytes) != nil) {
+	if _, again := j.avoid[j.subscriber]; !again && (len(j.avoid) >= pageEntries || j.memory.Admit(avoidBytes) != nil) {
 		maps.DeleteFunc(j.avoid, func(_ uint64, end time.Time) bool { return !end.IsZero() }) // their entries make room
 		j.notBefore = now.Add(minSkipDelay)
 		d.due = earliest(d.due, j.notBefore)
 	}
-	j.denied, j.avoid[j.subscriber] = true, now.Add(denyDelay)
+	j.avoid[j.subscriber] = now.Add(denyDelay)
 	d.due = earliest(d.due, j.avoid[j.subscriber])
 	signal(d.wake)
 	d.returnLocked(j)
+}
+
+// deniedJobsBlockLocked reports whether no new job can be leased, and denied ones are the main cause. A result holds for one round
+// of offers.
+func (d *dispatcher) deniedJobsBlockLocked(now time.Time) bool {
+	if now.Sub(d.examined) < denyDelay/2 {
+		return d.blocked
+	}
+	var count, bytes int64
+	for _, j := range d.jobs {
+		if !j.deniedAt.IsZero() {
+			count, bytes = count+1, bytes+j.memory.Size()
+		}
+	}
+	d.examined = now
+	d.blocked = count >= maxReturned || d.starved && (2*bytes >= d.memory.Used() || count == int64(len(d.jobs)))
+	return d.blocked
 }
 
 // finishLocked has a job removed. With a reason it becomes a dead letter.

@@ -425,12 +425,14 @@ func TestPrefixedTopicsMatchTheFilter(t *testing.T) {
 	})
 }
 
+var narrowLogin = packet.Connect{ClientID: "narrow", HasUsername: true, Username: "narrow"}
+
 // withNarrowWorker runs a test in which only the worker "wide" may receive jobs/x. The worker "narrow" is subscribed.
 func withNarrowWorker(t *testing.T, f func(r *rig, narrow *brokertest.Client)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := start(t, brokertest.Options{Set: []string{"acl.format=mosquitto", "check_usernames=off"},
 			ACL: "pattern #\npattern read $queue/#\nuser narrow\ntopic deny jobs/x\n"})
-		f(r, r.worker(packet.Connect{ClientID: "narrow", HasUsername: true, Username: "narrow"}, 1))
+		f(r, r.worker(narrowLogin, 1))
 	})
 }
 
@@ -447,7 +449,10 @@ func TestDeniedJobsDoNotBlockTheQueue(t *testing.T) {
 	withNarrowWorker(t, func(r *rig, narrow *brokertest.Client) {
 		r.publish(strings.Repeat("x ", maxReturned+500))
 		r.publisher.Publish(packet.Publish{Topic: "jobs/y", QoS: 1})
+		synctest.Wait()
+		narrow.Close() // as a worker that runs now and then
 		timetest.Sleep(denyDelay + time.Second)
+		narrow = r.worker(narrowLogin, 1)
 		if m := brokertest.Next[*packet.Publish](narrow); m.Topic != "jobs/y" {
 			t.Errorf("got %s", m.Topic)
 		}
