@@ -1,6 +1,8 @@
 package pebblestore
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -10,16 +12,17 @@ import (
 
 // Journal is a database for replication logs. Each write is synced. Safe for concurrent use.
 type Journal struct {
-	dir     string
-	files   files // only for checks: it has no database
-	db      *pebble.DB
-	lock    *pebble.Lock
-	guard   *guard
-	once    sync.Once
-	err     error         // why it has failed; valid once failing is closed
-	failing chan struct{} // closed by fail
-	closed  chan struct{} // Close was called
-	failed  func(error)
+	dir        string
+	files      files // only for checks: it has no database
+	db         *pebble.DB
+	lock       *pebble.Lock
+	guard      *guard
+	once       sync.Once
+	err        error         // why it has failed; valid once failing is closed
+	failing    chan struct{} // closed by fail
+	closed     chan struct{} // Close was called
+	failed     func(error)
+	reclaiming chan struct{} // has an element while Reclaim compacts, and after Close
 }
 
 // Change sets Key to Value followed by Tail. If Below is set, it deletes the keys in [Key, Below) instead.
@@ -50,7 +53,7 @@ func OpenJournal(dir string, o Options, failed func(error)) (*Journal, error) {
 		return nil, fmt.Errorf("pebblestore: %s is %w: stop it, or set another data_dir for this broker (%v)", dir, ErrLocked, err)
 	}
 	j := &Journal{dir: dir, files: files{dir: dir, options: o}, lock: lock, failed: failed,
-		failing: make(chan struct{}), closed: make(chan struct{})}
+		failing: make(chan struct{}), closed: make(chan struct{}), reclaiming: make(chan struct{}, 1)}
 	j.guard = newGuard(dir, o, j.closed, j.failing, j.fail, func(err error) {
 		if err != nil {
 			o.Log.Error("cannot write the replicated log; retrying", "err", err)
@@ -142,6 +145,25 @@ func (j *Journal) Write(changes []Change) error {
 	return err
 }
 
+// Reclaim frees the space of deleted entries in the background, if the tables have more than so many bytes. That rewrites all
+// other entries, so these should be few. It does not block.
+func (j *Journal) Reclaim(above int64) {
+	select {
+	case j.reclaiming <- struct{}{}:
+	default:
+		return
+	}
+	go func() {
+		defer func() { <-j.reclaiming }()
+		_ = j.attempt(func() error { // the event listener reports a failure
+			if total := j.db.Metrics().Total(); total.TablesSize <= above {
+				return nil
+			}
+			return j.db.Compact(context.Background(), []byte{0}, bytes.Repeat([]byte{0xff}, 32), false)
+		})
+	}()
+}
+
 // Read calls f for the keys in [from, below), in ascending order, until f returns false. Keys and values are
 // valid only during the call.
 func (j *Journal) Read(from, below []byte, f func(key, value []byte) bool) error {
@@ -157,6 +179,7 @@ func (j *Journal) Read(from, below []byte, f func(key, value []byte) bool) error
 // Close closes the database. After a failure the directory may stay locked until the process ends.
 func (j *Journal) Close() error {
 	close(j.closed)
+	j.reclaiming <- struct{}{}
 	j.guard.disarm()
 	err := j.attempt(j.db.Close)
 	select {

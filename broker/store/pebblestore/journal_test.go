@@ -1,6 +1,7 @@
 package pebblestore
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -126,5 +127,29 @@ func TestJournal_Failure(t *testing.T) {
 			}
 			after.Close()
 		})
+	}
+}
+
+// TestJournal_Reclaim: tables that have the entries of several groups shrink when some of these are deleted.
+func TestJournal_Reclaim(t *testing.T) {
+	j := openJournal(t, vfs.NewMem(), func(err error) { t.Error(err) })
+	defer j.Close()
+	value := make([]byte, 1<<20)
+	_, _ = rand.Read(value)
+	err := errors.Join(j.Write([]Change{{Key: []byte("b")}, {Key: []byte("c"), Value: value}, {Key: []byte("e")}}), j.db.Flush(),
+		j.Write([]Change{{Key: []byte("c"), Below: []byte("d")}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, above := range []int64{2 << 20, 1 << 19} {
+		j.Reclaim(above)
+		j.reclaiming <- struct{}{}
+		<-j.reclaiming
+		if size := j.db.Metrics().Total().TablesSize; (size < 1<<19) != (above < 1<<20) {
+			t.Errorf("%d bytes are left after Reclaim(%d)", size, above)
+		}
+	}
+	if keys := keysOf(t, j); !slices.Equal(keys, []string{"b", "e"}) {
+		t.Errorf("the keys are %q", keys)
 	}
 }

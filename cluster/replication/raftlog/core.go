@@ -229,6 +229,14 @@ func (c *core) receive(from membership.Node, data []byte) error {
 	return nil
 }
 
+// shortLogBytes returns about the most that the logs hold if they have all been cut because disk space is short, and otherwise 0.
+func (c *core) shortLogBytes() int64 {
+	if !c.short || slices.ContainsFunc(c.groups, func(g *group) bool { return len(g.log.parts) > fewParts+1 }) {
+		return 0
+	}
+	return int64(len(c.groups)) * (fewParts + 1) * int64(c.logBytes/logParts)
+}
+
 // turn returns the work that the inputs have caused.
 func (c *core) turn() output {
 	for _, g := range c.groups {

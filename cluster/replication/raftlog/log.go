@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -356,11 +357,13 @@ func (l *Log) turn() (busy bool) {
 	l.turning.Lock()
 	defer l.turning.Unlock()
 	var out output
+	var live int64
 	l.locked(func() error {
 		l.core.uptime = l.uptime()
 		out = l.core.turn()
 		busy = len(out.frames)+len(out.jobs)+len(out.writes)+len(l.core.after) > 0
 		l.dispatchLocked(out.jobs)
+		live = l.core.shortLogBytes()
 		return nil
 	})
 	for _, f := range out.frames {
@@ -371,6 +374,9 @@ func (l *Log) turn() (busy bool) {
 		if err := l.db.Write(out.writes); err != nil {
 			l.fail(err)
 			return false
+		}
+		if live > 0 && slices.ContainsFunc(out.writes, func(c pebblestore.Change) bool { return c.Below != nil }) {
+			l.db.Reclaim(live + live/2) // otherwise hundreds of MB of deleted entries stay
 		}
 	}
 	if busy {
