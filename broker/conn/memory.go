@@ -38,7 +38,8 @@ func (in *reader) accountInput(now time.Time, size, n int) {
 		in.conn.srv.Pressure.AddReceived(n)
 		in.conn.uncountedIn = 0
 	}
-	if in.pace(now, arrived) && part {
+	paced := in.conn.paceInput(now, arrived)
+	if (in.pace(now, arrived) || paced) && part {
 		in.conn.srv.partials.pause(in.conn, now.Add(longPause))
 	}
 }
@@ -295,13 +296,15 @@ func connectionMemory(cl *registry.Client, now time.Time) (c *Conn, bytes int, s
 		return nil, 0, false
 	}
 	length := func(p []byte) int { return len(p) }
-	bytes = c.Buffered(length) + cl.Session().ReplacementBytes(length) + cl.ConnectionMemory() + c.feedings().bytes()
+	bytes = c.buffered(length) + cl.Session().ReplacementBytes(length) + cl.ConnectionMemory() + c.feedings().bytes()
 	cl.Session().Each(func(it mqtt.Queued) { bytes += registry.EntryBytes + it.Message.Size() })
 	return c, bytes, c.socket.has(unwritable) && now.Sub(c.pending.stuck) >= stallTimeout
 }
 
-// Buffered implements registry.Attachment.
-func (c *Conn) Buffered(size func([]byte) int) int {
+// Buffered implements registry.Attachment. Input counts twice, because its buffer grows by doubling.
+func (c *Conn) Buffered(size func([]byte) int) int { return c.buffered(size) + int(c.unread.Load()) }
+
+func (c *Conn) buffered(size func([]byte) int) int {
 	n := c.m.Held() + c.m.SharedBytes(size) + c.m.NameBytes() + int(c.unread.Load())
 	if c.pending != nil {
 		n += liveBytes * len(c.pending.live)

@@ -97,10 +97,34 @@ func (c *Conn) ReadLimit() int {
 		if len(c.srv.Tenants.All()) > 0 {
 			return shortRead
 		}
-	} else if a := c.account(); a != nil && a.ParkedInput.Load() >= maxParkedInput {
+	} else if a := c.account(); a != nil && (a.ParkedInput.Load() >= maxParkedInput || a.InputPaced()) {
 		return shortRead
 	}
 	return math.MaxInt
+}
+
+// minPacedInput is the number of bytes, such as those of some acknowledgements, that a connection can read without a pause.
+const minPacedInput = 128
+
+// paceInput applies tenancy.Account.PaceInput while half of memory_limit is in use, and reports whether the connection pauses. Called
+// without the lock.
+func (c *Conn) paceInput(now time.Time, arrived int) (paused bool) {
+	if arrived <= minPacedInput || c.client.Load() == nil {
+		return false
+	}
+	a := c.account()
+	if a == nil {
+		return false
+	}
+	used, limit := c.srv.Pressure.Memory()
+	if limit <= 0 || used < limit/2 {
+		return false
+	}
+	wait := a.PaceInput(now, arrived, limit)
+	if wait > 0 {
+		c.throttle(now, wait)
+	}
+	return wait > 0
 }
 
 // inputCharge is what a connection has added to the ParkedInput of an account.

@@ -452,7 +452,9 @@ func TestTenant_LargeWillWaitsForCommits(t *testing.T) {
 			watcher.Subscribe(0, "will")
 			c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true, Will: &packet.Will{Topic: "will", Payload: make([]byte, 2000)}})
 			began := time.Now()
-			b.Tenants.Of("acme").Rest(4<<20, began, time.Second)
+			load := &b.Tenants.Of("acme").Surcharge
+			load.Add(4 << 20)
+			time.AfterFunc(time.Second, func() { load.Add(-4 << 20) })
 			c.Close()
 			if synctest.Wait(); reconnects {
 				b.Connect(packet.Connect{ClientID: "c", CleanStart: true})

@@ -195,7 +195,7 @@ const clusterBytes = 96 << 20
 func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Chain) (*Broker, error) {
 	w := new(pendingCommits)
 	p.tenants = cmp.Or(p.tenants, new(tenancy.Accounts))
-	p.Store = diskGuard{commitMeter{storeTimer{p.Store, metrics, p.Alarms, w}, p.tenants, p.Pressure}, p.Pressure, metrics}
+	p.Store = diskGuard{commitMeter{storeTimer{p.Store, metrics, p.Alarms, w}, p.tenants}, p.Pressure, metrics}
 	b := &Broker{Version: p.Version, Log: p.Log, Store: p.Store, Engine: p.Engine, Keys: p.Keys, Pressure: p.Pressure,
 		Alarms: p.Alarms, shared: p.Shared, alarmNames: p.AlarmNames, Metrics: metrics, pendingCommits: w, started: time.Now(),
 		serving: make(chan struct{}), stopping: make(chan struct{})}
@@ -205,7 +205,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil },
 		DiskRoom: p.Pressure.DiskRoom, ShortDisk: p.Pressure.ShortDisk}
 	if !p.failedOver {
-		b.Tenants.AbsentNodes = b.Ledger.AbsentNodes
+		b.Tenants.AbsentNodes, b.Tenants.DiskRest = b.Ledger.AbsentNodes, p.Pressure.DiskRest
 	}
 	clustered := func() bool { return p.failedOver || p.Shared != nil && p.Shared.Clustered() }
 	b.Ledger.LimitTenants(func() int64 {

@@ -3,7 +3,6 @@ package core
 import (
 	"time"
 
-	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -12,7 +11,6 @@ import (
 type commitMeter struct {
 	store.Store
 	tenants *tenancy.Accounts
-	disk    *pressure.Watch // may be nil
 }
 
 // readsPerWrite is the number of bytes that the store reads for the charge of writing one.
@@ -40,19 +38,9 @@ func (m commitMeter) Commit(b *store.Batch, done func(error)) {
 	began := time.Now()
 	m.Store.Commit(b, func(err error) {
 		for a, bytes := range charges {
-			a.Rest(bytes, began, m.rest())
+			a.Rest(bytes, began)
 			a.Uncommitted.Add(-bytes)
 		}
 		done(err)
 	})
-}
-
-// rest returns how long the commits of tenants count after their end: from 0 where the margin above min_free_disk begins, up to a second.
-// Writes that replace data are not refused there, and must leave compactions the time to free its space.
-func (m commitMeter) rest() time.Duration {
-	free, minFree := m.disk.ShortDisk()
-	if minFree == 0 {
-		return 0
-	}
-	return time.Duration(min(max(0, 4*(1.5-float64(free)/float64(minFree))), 1) * float64(time.Second))
 }

@@ -20,7 +20,7 @@ func TestCommitMeter_ChargesReads(t *testing.T) {
 	s, tenants := new(pausedStore), new(tenancy.Accounts)
 	tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
 	op := store.Op{Kind: store.Complete, Key: mqtt.SessionKey{Mountpoint: "acme"}, Reads: 64 << 20}
-	commitMeter{s, tenants, nil}.Commit(&store.Batch{Ops: []store.Op{op}}, func(error) {})
+	commitMeter{s, tenants}.Commit(&store.Batch{Ops: []store.Op{op}}, func(error) {})
 	if !tenants.Of("acme").FarBehind() {
 		t.Error("further acknowledgements would not wait")
 	}

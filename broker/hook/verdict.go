@@ -51,7 +51,7 @@ type Verdict struct {
 	ByRules  bool
 	composed bool // it comes from Answers.Result, whose modifiers are reviewed and recorded already
 	// Proof identifies the password that the client authenticated with, if the plugin can later report that
-	// it is no longer valid; otherwise 0. The plugin passwd sets one of the two lowest bits, and users neither.
+	// it is no longer valid; otherwise 0. The plugin passwd sets one of the two lowest bits, and users neither. Other plugins leave it 0.
 	Proof uint64
 	// ReasonString and ServerReference are sent to 5.0 clients that asked for
 	// problem information, on Deny.

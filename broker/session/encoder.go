@@ -203,6 +203,13 @@ func (m *Machine) AliasTopic(alias uint16) string {
 	return ""
 }
 
+// ForgetAliases frees the topic aliases of a connection that has ended.
+func (m *Machine) ForgetAliases() {
+	if m.extra != nil {
+		m.extra.aliasIn, m.extra.aliasOut, m.aliasMax = nil, nil, 0
+	}
+}
+
 // NameBytes returns the approximate memory of the connection's topic aliases, in bytes.
 func (m *Machine) NameBytes() (n int) {
 	const entry = 48 // of a map

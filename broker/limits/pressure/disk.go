@@ -3,6 +3,7 @@ package pressure
 import (
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/lunemq/lunemq/conf/value"
 	"github.com/lunemq/lunemq/telemetry/alarm"
@@ -23,7 +24,7 @@ type space struct {
 	stored           atomic.Int64 // total of Stored
 	counted          atomic.Int64 // stored at the last sample
 	sampled          atomic.Int64 // storing at the last sample
-	scarce           atomic.Bool  // less than twice need was left at the last sample
+	scarce           atomic.Bool  // less than need and Watch.zone were left at the last sample
 	low, full        atomic.Bool
 	requested        atomic.Bool // the next sample includes the disk
 }
@@ -115,7 +116,7 @@ func (w *Watch) sampleDisk() {
 	d.sampled.Store(looked)
 	d.counted.Store(counted)
 	left := d.left()
-	w.setScarce(left < 2*need)
+	w.setScarce(left < need+w.zone())
 	d.low.Store(left < need)
 	d.full.Store(left < need/2)
 	if left >= need {
@@ -162,12 +163,36 @@ func (w *Watch) DiskRoom(tenant bool) int64 {
 }
 
 // ShortDisk returns the free bytes and min_free_disk while less than twice that is free. Otherwise, and without a store on
-// disk, both are 0.
+// disk, both are 0. If zone is more than min_free_disk, both are higher by the difference, so that all margins are parts of zone.
 func (w *Watch) ShortDisk() (free, minFree int64) {
 	if w == nil || !w.space.scarce.Load() || w.space.reserve.Load() == 0 {
 		return 0, 0
 	}
-	return w.space.left(), w.MinDisk()
+	zone := w.zone()
+	return w.space.left() - w.MinDisk() + zone, zone
+}
+
+// zone returns the bytes above min_free_disk in which space is scarce. Each store of a machine needs room for its compactions there.
+func (w *Watch) zone() int64 {
+	if w.clustered.Load() {
+		return max(w.MinDisk(), clusterStores*w.space.reserve.Load())
+	}
+	return w.MinDisk()
+}
+
+// DiskRest returns how long the commits of tenants count after their end: from 0 at 1.5 times min_free_disk to a second at 1.25 times.
+// Writes that replace data are not refused there, and must leave compactions the time to free its space. In a cluster, the writes of all
+// nodes reach this disk several times, so it is clusterStores times as long.
+func (w *Watch) DiskRest() time.Duration {
+	free, minFree := w.ShortDisk()
+	if minFree == 0 {
+		return 0
+	}
+	longest := time.Second
+	if w.clustered.Load() {
+		longest *= clusterStores
+	}
+	return time.Duration(min(max(0, 4*(1.5-float64(free)/float64(minFree))), 1) * float64(longest))
 }
 
 // setScarce records whether the disk is nearly full.
@@ -183,7 +208,7 @@ func (w *Watch) SetDisk(free, need int64) {
 	d.free.Store(free)
 	d.need.Store(need)
 	d.counted.Store(d.storing.Load())
-	w.setScarce(free < 2*need)
+	w.setScarce(free < need+w.zone())
 	d.low.Store(free < need)
 	d.full.Store(free < need/2)
 }

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
@@ -95,5 +96,18 @@ func TestConfig_Doubts(t *testing.T) {
 	}
 	if w.Reserve(MinDiskReserve); !w.LowDisk() || w.MinDisk() != MinDiskReserve {
 		t.Errorf("with one: low %v, %d bytes are kept", w.LowDisk(), w.MinDisk())
+	}
+}
+
+// TestShortDisk_Clustered: a low min_free_disk does not shrink the margins of a machine with several stores.
+func TestShortDisk_Clustered(t *testing.T) {
+	w := NewFixed(0, 0)
+	w.Reserve(MinDiskReserve)
+	w.SetClustered()
+	for free, rest := range map[int64]time.Duration{1000 << 20: 0, 640 << 20: 2 * time.Second, 512 << 20: 4 * time.Second} {
+		w.SetDisk(free, MinDiskReserve)
+		if shifted, zone := w.ShortDisk(); zone != 1<<30 || shifted-zone != free-MinDiskReserve || w.DiskRest() != rest {
+			t.Errorf("with %d free: %d and %d, and a rest of %v", free, shifted, zone, w.DiskRest())
+		}
 	}
 }

@@ -33,6 +33,8 @@ func NoLimits() Limits {
 type Accounts struct {
 	// AbsentNodes is ledger.Ledger.AbsentNodes. A tenant gets its MessageRate once more for each. Set it before the first Update; it may be nil.
 	AbsentNodes func() int64
+	// DiskRest returns the least time for which a commit counts after its end, see Account.Rest. The same rules apply.
+	DiskRest func() time.Duration
 
 	all      atomic.Pointer[map[string]*Account] // immutable
 	mu       sync.Mutex                          // serializes Update
@@ -73,7 +75,7 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1), Loading: make(Semaphore, 2),
 				Redistributing: make(Semaphore, 1), HandingOver: make(Semaphore, 1), Ending: make(Semaphore, 1),
 				Reviewing: make(Semaphore, 1), Reauthorizing: make(Semaphore, 8),
-				Registering: make(Semaphore, 64), absentNodes: s.AbsentNodes}
+				Registering: make(Semaphore, 64), absentNodes: s.AbsentNodes, diskRest: s.DiskRest}
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
 			all[mountpoint].paidUntil.Store(0)
@@ -122,10 +124,15 @@ type Account struct {
 	Results, Timers Queue
 
 	limits      atomic.Pointer[Limits]
-	absentNodes func() int64 // may be nil
+	absentNodes func() int64         // may be nil
+	diskRest    func() time.Duration // likewise
 	// paidUntil is the beat.Stamp at which the messages so far would have been within the rate.
 	paidUntil atomic.Int64
-	// busyUntil is the same for the time of IfTimeLeft.
+	// readUntil is the same for PaceInput.
+	readUntil atomic.Int64
+	// slowUntil is when the last NoteExcess stops counting; 0 = there was none.
+	slowUntil atomic.Int64
+	// busyUntil is paidUntil for the time of IfTimeLeft.
 	busyUntil atomic.Int64
 	timed     atomic.Int64 // running calls of IfTimeLeft
 	later     Queue
@@ -176,11 +183,16 @@ func (a *Account) Pace(now time.Time) (wait time.Duration) {
 	if a.absentNodes != nil {
 		interval /= time.Duration(1 + a.absentNodes())
 	}
+	return max(0, addDebt(&a.paidUntil, now, interval)-burst)
+}
+
+// addDebt moves a beat.Stamp, which counts as no earlier than now, by cost. It returns the time until then.
+func addDebt(until *atomic.Int64, now time.Time, cost time.Duration) time.Duration {
 	for {
-		old := a.paidUntil.Load()
-		debt := min(max(0, time.Duration(old-beat.Stamp(now)))+interval, maxDebt)
-		if a.paidUntil.CompareAndSwap(old, beat.Stamp(now)+int64(debt)) {
-			return max(0, debt-burst)
+		old := until.Load()
+		debt := min(max(0, time.Duration(old-beat.Stamp(now)))+cost, maxDebt)
+		if until.CompareAndSwap(old, beat.Stamp(now)+int64(debt)) {
+			return debt
 		}
 	}
 }

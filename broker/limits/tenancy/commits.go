@@ -22,9 +22,12 @@ func (a *Account) Overcommitted(more int) bool {
 	return a != nil && a.CommitLoad()+int64(more) >= MaxCommitLoad
 }
 
-// Rest is called at the end of a commit, while its bytes still count. It keeps them in Surcharge for some time, which is at least least.
-func (a *Account) Rest(bytes int64, began time.Time, least time.Duration) {
-	rest := least
+// Rest is called at the end of a commit, while its bytes still count. It keeps them in Surcharge for some time, which is at least Accounts.DiskRest.
+func (a *Account) Rest(bytes int64, began time.Time) {
+	var rest time.Duration
+	if a.diskRest != nil {
+		rest = a.diskRest()
+	}
 	if a.CommitLoad() >= heavyCommits {
 		rest = max(rest, min(restFactor*(time.Since(began)-slowCommit), maxRest))
 	}
@@ -38,7 +41,7 @@ func (a *Account) Rest(bytes int64, began time.Time, least time.Duration) {
 func (a *Account) UntilCommitted(bytes int64) (done func(error)) {
 	began := time.Now()
 	return func(error) {
-		a.Rest(bytes, began, 0)
+		a.Rest(bytes, began)
 		a.Surcharge.Add(-bytes)
 	}
 }

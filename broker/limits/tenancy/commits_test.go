@@ -20,7 +20,8 @@ func TestRest_FollowsTheSlowCommitsOfAHeavyTenant(t *testing.T) {
 		} {
 			var a Account
 			a.Uncommitted.Add(x.bytes)
-			a.Rest(x.bytes, time.Now().Add(-x.took), x.least)
+			a.diskRest = func() time.Duration { return x.least }
+			a.Rest(x.bytes, time.Now().Add(-x.took))
 			a.Uncommitted.Add(-x.bytes)
 			rest := time.Duration(0)
 			for ; a.CommitLoad() != 0; rest += time.Second {

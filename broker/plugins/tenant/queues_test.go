@@ -319,7 +319,9 @@ func TestQueueMoveWaitsForCommits(t *testing.T) {
 		p, _ := b.Connect(clean("p"))
 		p.Publish(packet.Publish{Topic: "from", QoS: mqtt.AtLeastOnce})
 		began := time.Now()
-		b.Tenants.Of("acme").Rest(tenancy.MaxCommitLoad, began, time.Second)
+		load := &b.Tenants.Of("acme").Surcharge
+		load.Add(tenancy.MaxCommitLoad)
+		time.AfterFunc(time.Second, func() { load.Add(-tenancy.MaxCommitLoad) })
 		says(t, b, "queue move client-id=from to=to --mountpoint=acme --yes", "1 messages moved")
 		if time.Since(began) < time.Second {
 			t.Error("the command has not waited")

@@ -49,7 +49,7 @@ func (*plugin) Warnings(cfg *conf.Result) (list []conf.Problem) {
 		if text := sharing(l); text != "" {
 			warn("listener."+l.Listener+".auth_plugins", text, sharingRemedy)
 		}
-		if l.Mountpoint != "" && broker.Core(cfg).Access.AllowAnonymous {
+		if core := broker.Core(cfg); l.Mountpoint != "" && core.Access.AllowAnonymous && core.Compatibility != "vernemq" { // there it is common, and tenants are not
 			warn("listener."+l.Listener+".mountpoint", "allow_anonymous admits anybody to the mountpoint "+l.Mountpoint+", even if it is a tenant", anonymousRemedy)
 		}
 	}

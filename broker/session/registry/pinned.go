@@ -3,6 +3,7 @@ package registry
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -86,6 +87,7 @@ func (r *Registry) CountUsers(isolate bool) (excess map[mqtt.Principal]int64) {
 		most := r.allowance(party, n, limit)
 		if n > most {
 			confined[party] = true
+			r.Tenants.Of(party.Identity().Mountpoint).NoteExcess(time.Now())
 		}
 		n -= closing[party]
 		if n > most+most/4 && isolate && sessions >= 0 {

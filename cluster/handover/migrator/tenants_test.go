@@ -149,7 +149,7 @@ func TestTenants_LargePagesWait(t *testing.T) {
 	const sessions, size = 3, 1_500_000
 	for stallAt, name := range []string{"head", "backlog"} {
 		var stalls atomic.Bool
-		o := clustertest.Options{Set: []string{"memory_limit=200MB"}, DiskLatency: time.Millisecond, Latency: time.Millisecond}
+		o := clustertest.Options{Set: []string{"memory_limit=800MB"}, DiskLatency: time.Millisecond, Latency: time.Millisecond}
 		want := padded(2, size)
 		o.Disk = func(b *store.Batch) {
 			isPage := func(op store.Op) bool {
@@ -164,6 +164,8 @@ func TestTenants_LargePagesWait(t *testing.T) {
 				x.offline(1, fmt.Sprint("acme-", i), "a")
 			}
 			x.publish(1, "acme", want...)
+			x.Node(1).Set("memory_limit=200MB") // which would not have accepted them
+			x.Node(2).Set("memory_limit=200MB")
 			stalls.Store(true)
 			var clients []*brokertest.Client
 			for i := range sessions {

@@ -765,6 +765,29 @@ var floods = []resource{
 		x.check(x.client().publish("t", noise, false))
 		return timetest.Until(time.Minute, func() bool { return large.Load() == 200 })
 	}, set: []string{"plugins.webhooks=on"}},
+	{name: "topic aliases of closed connections", exhaust: func(x *tenant) bool {
+		var aliases []packet.Packet
+		for i := range uint16(10) {
+			aliases = append(aliases, &packet.Publish{Topic: fmt.Sprintf("%060000d", i), HasTopicAlias: true, TopicAlias: 1 + i})
+		}
+		for range 1000 {
+			c := x.client()
+			x.check(c.Send(append(aliases, &packet.Publish{Topic: "#"})...))
+			c.discard() // until the broker has closed its side
+		}
+		return true
+	}, set: []string{"topic_alias_max_client=10"}},
+	{name: "a burst of incomplete packets", exhaust: func(x *tenant) bool {
+		whole := (&packet.Publish{Topic: "t", Payload: noise[:60_000]}).Append(nil, mqtt.V5)
+		var all []peer
+		for range 6000 {
+			all = append(all, x.client())
+		}
+		for _, c := range all {
+			go func() { _, _ = c.Write(whole[:len(whole)-1]) }()
+		}
+		return timetest.Until(time.Minute, func() bool { return x.counted("connections_shed") > 3000 })
+	}},
 	{name: "HTTP publish", exhaust: func(x *tenant) bool {
 		key := x.broker.Admin(x.t, "api-key", "create", "mountpoint=acme", "scope=httppub")[0]
 		x.check(x.client().subscribe("t"))

@@ -60,6 +60,7 @@ persistence:
   whenScaled: Retain
   whenDeleted: Retain
 
+# The memory limit also bounds the size of a message: 1.4 MB for each Gi, see docs/concepts/memory.md.
 resources:
   requests:
     cpu: 250m

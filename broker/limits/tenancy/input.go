@@ -1,0 +1,39 @@
+package tenancy
+
+import (
+	"time"
+
+	"github.com/lunemq/lunemq/broker/beat"
+)
+
+// What a tenant's input leaves in memory is measured afterwards, so it must not arrive faster than it is measured and freed. A tenant
+// may send as much as memory_limit in fillTime. If it has held too much within the last slowFor, that takes slowFillTime, because
+// its clients come back when they are closed.
+const (
+	fillTime     = 2 * time.Second
+	slowFillTime = 16 * time.Second
+	slowFor      = 10 * time.Second
+	inputBurst   = 50 * time.Millisecond
+)
+
+// NoteExcess records that the tenant's clients hold more memory than they may. a may be nil.
+func (a *Account) NoteExcess(now time.Time) {
+	if a != nil {
+		a.slowUntil.Store(beat.Stamp(now) + int64(slowFor))
+	}
+}
+
+// PaceInput is Pace for n bytes that were read. memoryLimit is in bytes, and above 0.
+func (a *Account) PaceInput(now time.Time, n int, memoryLimit int64) (wait time.Duration) {
+	fill := fillTime
+	if until := a.slowUntil.Load(); until != 0 && until > beat.Stamp(now) {
+		fill = slowFillTime
+	}
+	return max(0, addDebt(&a.readUntil, now, time.Duration(float64(fill)*float64(n)/float64(memoryLimit)))-inputBurst)
+}
+
+// InputPaced reports whether the tenant is well above the rate of PaceInput, as when many connections begin to send at once.
+func (a *Account) InputPaced() bool {
+	until := a.readUntil.Load()
+	return until != 0 && until-beat.Stamp(time.Now()) > int64(2*inputBurst)
+}
