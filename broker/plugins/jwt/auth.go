@@ -1,7 +1,9 @@
 package jwt
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"slices"
@@ -69,18 +71,33 @@ func (a authenticator) OnAuth(ctx context.Context, q *hook.Auth) (hook.Verdict, 
 	return v, nil
 }
 
+var (
+	noToken = hook.Verdict{Reason: "the client sent no JSON Web Token"}
+	errGone = errors.New("the client disconnected before its token was checked")
+)
+
 // check returns the login for a token, or nil and the verdict. again is set if the client is connected already.
 func (a authenticator) check(ctx context.Context, text []byte, c *hook.Client, again bool) (*login, hook.Verdict) {
-	var t *token
-	a.inTurn(c, func() { t = parseToken(text) })
+	if bytes.Count(text, []byte(".")) != 2 { // an ordinary password needs no turn
+		return nil, noToken
+	}
+	work := &turn{slots: a.turns, mountpoint: c.Key.Mountpoint}
+	if work.mountpoint != "" {
+		ctx = c.WaitContext(ctx)
+	}
+	if work.take(ctx) != nil {
+		return nil, hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: errGone.Error()}
+	}
+	defer work.end()
+	t := parseToken(text)
 	if t == nil {
-		return nil, hook.Verdict{Reason: "the client sent no JSON Web Token"}
+		return nil, noToken
 	}
 	providers := slices.DeleteFunc(slices.Clone(a.settings.Load().providers), func(p *provider) bool { return !p.issued(t) })
 	if len(providers) == 0 {
 		return nil, hook.Verdict{InvalidCredentials: true, Reason: fmt.Sprintf("no jwt.NAME.issuer is %.200q, the issuer of the token", t.issuer)}
 	}
-	l, r := a.try(ctx, providers, t, c)
+	l, r := a.try(ctx, work, providers, t, c)
 	switch {
 	case l == nil:
 	case (again || c.Proven) && l.username != c.Username:
@@ -110,7 +127,7 @@ func (a authenticator) check(ctx context.Context, text []byte, c *hook.Client, a
 
 // try returns the login from the first provider that accepts a token, or the most telling refusal. It waits for no
 // provider if the cached keys of another one verify the token.
-func (a authenticator) try(ctx context.Context, providers []*provider, t *token, c *hook.Client) (l *login, worst *refusal) {
+func (a authenticator) try(ctx context.Context, work *turn, providers []*provider, t *token, c *hook.Client) (l *login, worst *refusal) {
 	passed := func(r *refusal) bool {
 		if r != nil && (worst == nil || r.class >= worst.class) {
 			worst = r
@@ -119,7 +136,7 @@ func (a authenticator) try(ctx context.Context, providers []*provider, t *token,
 	}
 	accepts := func(p *provider) bool {
 		var r *refusal
-		a.inTurn(c, func() { l, r = p.accept(time.Now(), t, c) })
+		l, r = p.accept(time.Now(), t, c)
 		return passed(r)
 	}
 	var unknown []*provider
@@ -127,9 +144,7 @@ func (a authenticator) try(ctx context.Context, providers []*provider, t *token,
 		if !passed(p.checkHeader(t)) {
 			continue
 		}
-		var valid bool
-		a.inTurn(c, func() { valid, _ = p.verifyCached(t) })
-		if !valid {
+		if valid, _ := p.verifyCached(t); !valid {
 			unknown = append(unknown, p)
 		} else if accepts(p) {
 			return l, nil
@@ -139,20 +154,34 @@ func (a authenticator) try(ctx context.Context, providers []*provider, t *token,
 		return nil, worst
 	}
 	for _, p := range unknown {
-		if passed(p.verifyFresh(ctx, t, a.dry, func(f func()) { a.inTurn(c, f) })) && accepts(p) {
+		if passed(p.verifyFresh(ctx, t, a.dry, work)) && accepts(p) {
 			return l, nil
 		}
 	}
 	return nil, worst
 }
 
-// inTurn calls f, which must not block. A mountpoint other than the default one gets half of the processors for that.
-func (a authenticator) inTurn(c *hook.Client, f func()) {
-	if c.Key.Mountpoint != "" {
-		release, _ := a.turns.Take(context.Background(), c.Key.Mountpoint, max(1, runtime.GOMAXPROCS(0)/2)) // only the context could fail
-		defer release()
+// turn is the right to compute for a login. A mountpoint other than the default one gets half of the processors. One turn covers all
+// steps, so that logins do not wait with their decoded tokens.
+type turn struct {
+	slots      *fair.Slots
+	mountpoint string
+	release    func() // nil = it is not held
+}
+
+// take waits for the turn. The error is that of ctx.
+func (t *turn) take(ctx context.Context) (err error) {
+	if t.mountpoint != "" {
+		t.release, err = t.slots.Take(ctx, t.mountpoint, max(1, runtime.GOMAXPROCS(0)/2))
 	}
-	f()
+	return err
+}
+
+func (t *turn) end() {
+	if t.release != nil {
+		t.release()
+		t.release = nil
+	}
 }
 
 // verdict accepts the client, and tells the operator what the token has given it.

@@ -1,6 +1,7 @@
 package jwt
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -9,10 +10,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/users"
@@ -273,4 +277,20 @@ func TestConfig(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", line, got, want)
 		}
 	}
+}
+
+// TestCheck_EndsWithTheConnection: the ledger does not count a login that has ended, so it must not wait for its turn.
+func TestCheck_EndsWithTheConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, c := authenticator{turns: new(fair.Slots)}, &hook.Client{Key: mqtt.SessionKey{Mountpoint: "acme"}}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		for err := error(nil); err == nil; { // others have all turns
+			err = (&turn{slots: a.turns, mountpoint: "acme"}).take(ctx)
+		}
+		time.AfterFunc(time.Second, c.End)
+		if l, v := a.check(context.Background(), []byte(valid("")), c, false); l != nil || v.Decision != hook.Deny || !v.Undecided {
+			t.Errorf("got %+v", v)
+		}
+	})
 }

@@ -159,7 +159,7 @@ func TestKeyCache(t *testing.T) {
 			t.Helper()
 			got, x := "valid", parseToken([]byte(sign("EdDSA", id, signers[id], "{}")))
 			if valid, _ := p.verifyCached(x); !valid {
-				if r := p.verifyFresh(t.Context(), x, false, func(f func()) { f() }); r != nil {
+				if r := p.verifyFresh(t.Context(), x, false, new(turn)); r != nil {
 					got = map[class]string{unverified: "refused", outage: "outage"}[r.class]
 				}
 			}

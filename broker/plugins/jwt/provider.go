@@ -92,16 +92,19 @@ func (p *provider) verifyCached(t *token) (valid, named bool) {
 }
 
 // verifyFresh checks a signature that no cached key verifies, after loading the keys again. A dry run loads nothing.
-// inTurn runs the computation.
-func (p *provider) verifyFresh(ctx context.Context, t *token, dry bool, inTurn func(func())) *refusal {
+// Others get the turn while the keys are loaded.
+func (p *provider) verifyFresh(ctx context.Context, t *token, dry bool, work *turn) *refusal {
 	var err error
 	if p.cache != nil && !dry {
-		ctx, cancel := context.WithTimeout(ctx, loadPause+p.Timeout)
+		loading, cancel := context.WithTimeout(ctx, loadPause+p.Timeout)
 		defer cancel()
-		err = p.cache.update(ctx)
+		work.end()
+		err = p.cache.update(loading)
+		if work.take(ctx) != nil {
+			return &refusal{rule: p.rule(""), class: undecided, err: errGone}
+		}
 	}
-	var valid, named bool
-	inTurn(func() { valid, named = p.verifyCached(t) })
+	valid, named := p.verifyCached(t)
 	r := &refusal{rule: p.rule("")}
 	switch {
 	case valid:
