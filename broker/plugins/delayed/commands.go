@@ -49,8 +49,16 @@ func (p *plugin) Commands(host *broker.Host) []admin.Command {
 	}
 }
 
-// selection returns the test for the messages that a call is about.
-func selection(c *admin.Call) (match func(*spool.Entry) bool, err error) {
+// A search reads the messages of all mountpoints. For the key of a tenant it pauses after each searchSlice, searchRest times as
+// long as it has worked, up to maxSearchPause.
+const (
+	searchSlice    = 5 * time.Millisecond
+	searchRest     = 4
+	maxSearchPause = 200 * time.Millisecond
+)
+
+// selection returns the test for the messages that a call is about. The test makes those pauses.
+func selection(ctx context.Context, c *admin.Call) (match func(*spool.Entry) bool, err error) {
 	var id spool.ID
 	text, filter, client, user := c.Arg("id"), c.Arg("topic"), c.Arg("client-id"), c.Arg("username")
 	if text != "" {
@@ -63,7 +71,12 @@ func selection(c *admin.Call) (match func(*spool.Entry) bool, err error) {
 		return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 	}
 	mountpoint, oneMountpoint := c.Flag("mountpoint")
+	confined, began := admin.Memory(ctx) != nil, time.Now()
 	return func(e *spool.Entry) bool {
+		if confined && time.Since(began) > searchSlice {
+			time.Sleep(min(searchRest*time.Since(began), maxSearchPause))
+			began = time.Now()
+		}
 		m := e.Message
 		return (!oneMountpoint || m.Mountpoint == mountpoint) && // first, so that the duration reveals nothing about others
 			(text == "" || e.ID == id) && (filter == "" || topic.Match(filter, m.Topic)) &&
@@ -72,7 +85,7 @@ func selection(c *admin.Call) (match func(*spool.Entry) bool, err error) {
 }
 
 func show(ctx context.Context, c *admin.Call, n *broker.Node) (admin.Result, error) {
-	match, err := selection(c)
+	match, err := selection(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +119,7 @@ func (p *plugin) cancel(ctx context.Context, c *admin.Call, n *broker.Node) (adm
 	if c.Arg("id")+c.Arg("topic")+c.Arg("client-id")+c.Arg("username") == "" {
 		return nil, fmt.Errorf("%w: delayed delete needs id=, topic=, client-id= or username=; topic=# cancels all messages", admin.ErrUsage)
 	}
-	match, err := selection(c)
+	match, err := selection(ctx, c)
 	if err != nil {
 		return nil, err
 	}
