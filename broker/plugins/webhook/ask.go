@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
 // Hooks is the engine as a member of the broker's hook chain.
@@ -95,7 +96,11 @@ const escapeBytes = 10
 
 // requestBytes returns about the memory of a request whose arguments have so many bytes. m is its message, or nil.
 func (t *target) requestBytes(arguments int64, m *mqtt.Message) int64 {
+	const propertyBytes = 640 // an object with two members, and its JSON
 	n := requestCopies * arguments
+	if m != nil && len(m.Properties) > 0 {
+		n += propertyBytes * int64(packet.CountProperties(m.Properties))
+	}
 	if m != nil && !t.Base64 {
 		for _, c := range m.Payload {
 			if c < ' ' || c == '<' || c == '>' || c == '&' {
