@@ -155,11 +155,13 @@ func (j *Journal) Reclaim(above int64) {
 	}
 	go func() {
 		defer func() { <-j.reclaiming }()
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()               // after a failure, a flush never ends
 		_ = j.attempt(func() error { // the event listener reports a failure
 			if total := j.db.Metrics().Total(); total.TablesSize <= above {
 				return nil
 			}
-			return j.db.Compact(context.Background(), []byte{0}, bytes.Repeat([]byte{0xff}, 32), false)
+			return j.db.Compact(ctx, []byte{0}, bytes.Repeat([]byte{0xff}, 32), false)
 		})
 	}()
 }

@@ -230,8 +230,9 @@ func (c *core) receive(from membership.Node, data []byte) error {
 }
 
 // shortLogBytes returns about the most that the logs hold if they have all been cut because disk space is short, and otherwise 0.
+// It is also 0 if there may be no room to rewrite them.
 func (c *core) shortLogBytes() int64 {
-	if !c.short || slices.ContainsFunc(c.groups, func(g *group) bool { return len(g.log.parts) > fewParts+1 }) {
+	if !c.short || c.low || slices.ContainsFunc(c.groups, func(g *group) bool { return len(g.log.parts) > fewParts+1 }) {
 		return 0
 	}
 	return int64(len(c.groups)) * (fewParts + 1) * int64(c.logBytes/logParts)
