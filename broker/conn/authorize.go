@@ -264,9 +264,12 @@ func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, 
 	return will, v, mod
 }
 
-// MayDeliver decides whether a client gets a message. as replaces the message, unless it is nil.
+// MayDeliver decides whether a client gets a message. as replaces the message, unless it is nil. It may wait if pacesCopy.
 func (s *Server) MayDeliver(ctx context.Context, chain *hook.Chain,
 	d *hook.Deliver) (v hook.Verdict, as *mqtt.Message) {
+	if a, limit := s.pacesCopy(chain, d.Message); a != nil && a.AwaitCopy(d.Client.WaitContext(ctx), d.Message.Size(), limit) != nil {
+		return hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: "the client has left"}, nil
+	}
 	v, r := chain.OnDeliver(ctx, d)
 	if v.Decision == hook.Deny || r == nil || *r == (hook.DeliverResult{}) {
 		return v, nil
@@ -274,7 +277,9 @@ func (s *Server) MayDeliver(ctx context.Context, chain *hook.Chain,
 	if err := s.validTopic(r.Topic); err != nil {
 		return hook.Verdict{Decision: hook.Deny, Reason: err.Error(), File: v.File, Line: v.Line}, nil
 	}
-	return v, r.Applied(d.Message)
+	as = r.Applied(d.Message)
+	s.Pressure.AddReceived(as.Size())
+	return v, as
 }
 
 // special reports whether the topic name of a message begins with "$".

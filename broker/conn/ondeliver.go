@@ -87,7 +87,8 @@ func (c *Conn) callOnDeliver(most int, async bool) {
 			return
 		}
 		it, chain := &q.Item, c.listener.Chain()
-		blocks := chain.BlocksDeliver(it.Message.Topic, len(it.Message.Payload))
+		paced, _ := c.srv.pacesCopy(chain, it.Message)
+		blocks := paced != nil || chain.BlocksDeliver(it.Message.Topic, len(it.Message.Payload))
 		if !async && (blocks || n > most) {
 			c.send(time.Now()) // permitted messages do not wait for the next answer
 			c.spawn(c.callOnDeliverAsync)

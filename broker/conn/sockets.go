@@ -36,10 +36,15 @@ func (c *Conn) limitSocket() {
 	})
 }
 
+// maxLingeringGrants is the memory of the token rules that a connection may keep after its end, in bytes.
+const maxLingeringGrants = 8 << 10
+
 // skipLinger keeps a TLS or WebSocket connection that is being closed from waiting for its client, if the tenant is overdrawn. A takeover
-// needs no room, so the replaced connections would add up. Called with the lock held.
+// needs no room, so the replaced connections would add up. So would any with many token rules, which are no longer charged.
+// Called with the lock held.
 func (c *Conn) skipLinger() {
-	if (c.listener.TLS || c.listener.WebSocket) && c.login >= admitted && c.srv.Registry.Overdrawn(c.info.Key.Mountpoint) {
+	if (c.listener.TLS || c.listener.WebSocket) && c.login >= admitted && c.srv.Registry.Overdrawn(c.info.Key.Mountpoint) ||
+		c.info.Grants().Bytes() > maxLingeringGrants {
 		c.control(socket.Shutdown)
 	}
 }

@@ -106,8 +106,8 @@ func (c *Conn) ReadLimit() int {
 // minPacedInput is the number of bytes, such as those of some acknowledgements, that a connection can read without a pause.
 const minPacedInput = 128
 
-// paceInput applies tenancy.Account.PaceInput while half of memory_limit is in use, and reports whether the connection pauses. Called
-// without the lock.
+// paceInput applies tenancy.Account.PaceInput while half of memory_limit is in use, and reports whether the connection pauses. That
+// includes one that has hung up, since its messages take as much memory. Called without the lock.
 func (c *Conn) paceInput(now time.Time, arrived int) (paused bool) {
 	if arrived <= minPacedInput || c.client.Load() == nil {
 		return false
@@ -125,6 +125,18 @@ func (c *Conn) paceInput(now time.Time, arrived int) (paused bool) {
 		c.throttle(now, wait)
 	}
 	return wait > 0
+}
+
+// minPacedCopy is the size in bytes from which on_deliver is paced for a tenant's message, because it may copy it for each receiver.
+const minPacedCopy = 16 << 10
+
+// pacesCopy returns the tenant of such a message and memory_limit, or nil.
+func (s *Server) pacesCopy(chain *hook.Chain, m *mqtt.Message) (_ *tenancy.Account, limit int64) {
+	_, limit = s.Pressure.Memory()
+	if limit <= 0 || m.Size() < minPacedCopy || !chain.HasOnDeliver() || !chain.DecidesDelivery(m.Topic) {
+		return nil, 0
+	}
+	return s.Tenants.Of(m.Mountpoint), limit
 }
 
 // inputCharge is what a connection has added to the ParkedInput of an account.

@@ -75,7 +75,7 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1), Loading: make(Semaphore, 2),
 				Redistributing: make(Semaphore, 1), HandingOver: make(Semaphore, 1), Ending: make(Semaphore, 1),
 				Reviewing: make(Semaphore, 1), Reauthorizing: make(Semaphore, 8),
-				Registering: make(Semaphore, 64), absentNodes: s.AbsentNodes, diskRest: s.DiskRest}
+				Registering: make(Semaphore, 64), copying: make(Semaphore, 1), absentNodes: s.AbsentNodes, diskRest: s.DiskRest}
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
 			all[mountpoint].paidUntil.Store(0)
@@ -128,8 +128,9 @@ type Account struct {
 	diskRest    func() time.Duration // likewise
 	// paidUntil is the beat.Stamp at which the messages so far would have been within the rate.
 	paidUntil atomic.Int64
-	// readUntil is the same for PaceInput.
-	readUntil atomic.Int64
+	// readUntil is the same for PaceInput, and copiedUntil for AwaitCopy.
+	readUntil, copiedUntil atomic.Int64
+	copying                Semaphore
 	// slowUntil is when the last NoteExcess stops counting; 0 = there was none.
 	slowUntil atomic.Int64
 	// busyUntil is paidUntil for the time of IfTimeLeft.

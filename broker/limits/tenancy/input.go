@@ -1,6 +1,8 @@
 package tenancy
 
 import (
+	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/beat"
@@ -25,11 +27,27 @@ func (a *Account) NoteExcess(now time.Time) {
 
 // PaceInput is Pace for n bytes that were read. memoryLimit is in bytes, and above 0.
 func (a *Account) PaceInput(now time.Time, n int, memoryLimit int64) (wait time.Duration) {
+	return a.paceMemory(&a.readUntil, now, n, memoryLimit)
+}
+
+// AwaitCopy waits until a hook may make a copy of n bytes for one receiver of a message, or ctx ends. Copies have the same rate as input.
+func (a *Account) AwaitCopy(ctx context.Context, n int, memoryLimit int64) error {
+	select {
+	case a.copying <- struct{}{}: // one at a time, so that NoteExcess slows those that wait too
+		defer a.copying.Unlock()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	time.Sleep(a.paceMemory(&a.copiedUntil, time.Now(), n, memoryLimit))
+	return nil
+}
+
+func (a *Account) paceMemory(debt *atomic.Int64, now time.Time, n int, memoryLimit int64) (wait time.Duration) {
 	fill := fillTime
 	if until := a.slowUntil.Load(); until != 0 && until > beat.Stamp(now) {
 		fill = slowFillTime
 	}
-	return max(0, addDebt(&a.readUntil, now, time.Duration(float64(fill)*float64(n)/float64(memoryLimit)))-inputBurst)
+	return max(0, addDebt(debt, now, time.Duration(float64(fill)*float64(n)/float64(memoryLimit)))-inputBurst)
 }
 
 // InputPaced reports whether the tenant is well above the rate of PaceInput, as when many connections begin to send at once.

@@ -375,7 +375,7 @@ func (d *dispatcher) deniedJobsBlockLocked(now time.Time) bool {
 		}
 	}
 	d.examined = now
-	d.blocked = count >= maxReturned || d.starved && (2*bytes >= d.memory.Used() || count == int64(len(d.jobs)))
+	d.blocked = count >= maxReturned || d.starved && len(d.fresh) > 0 && (2*bytes >= d.memory.Used() || count == int64(len(d.jobs)))
 	return d.blocked
 }
 

@@ -788,6 +788,27 @@ var floods = []resource{
 		}
 		return timetest.Until(time.Minute, func() bool { return x.counted("connections_shed") > 3000 })
 	}},
+	{name: "copies made by on_deliver", script: `hooks = {on_deliver = function(m) return {payload = m.payload .. "!"} end}`, exhaust: func(x *tenant) bool {
+		for range 700 {
+			x.check(x.client().subscribe("t"))
+		}
+		x.check(x.client().publish("t", noise, false))
+		return timetest.Until(time.Minute, func() bool { return x.counted("connections_shed") > 200 })
+	}},
+	{name: "token rules of refused clients", exhaust: func(x *tenant) bool {
+		var rules []string
+		for i := range 250 {
+			rules = append(rules, fmt.Sprint(i, "/${client_attrs.a}"))
+		}
+		token := signedToken(map[string]any{"sub": "u", "exp": time.Now().Add(time.Hour).Unix(), "acl": map[string]any{"all": rules},
+			"client_attrs": map[string]any{"a": strings.Repeat("a", 1000)}})
+		_, err := x.connect(packet.Connect{Password: token})
+		x.check(err)
+		for range 1000 { // none of them closes its side
+			_, err = x.connect(packet.Connect{Password: token})
+		}
+		return err != nil
+	}, set: []string{"plugins.jwt=on", "jwt.a.secret=" + tokenSecret, "jwt.a.mountpoint=acme"}},
 	{name: "HTTP publish", exhaust: func(x *tenant) bool {
 		key := x.broker.Admin(x.t, "api-key", "create", "mountpoint=acme", "scope=httppub")[0]
 		x.check(x.client().subscribe("t"))
