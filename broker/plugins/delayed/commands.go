@@ -71,12 +71,13 @@ func selection(ctx context.Context, c *admin.Call) (match func(*spool.Entry) boo
 		return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 	}
 	mountpoint, oneMountpoint := c.Flag("mountpoint")
-	confined, began := admin.Memory(ctx) != nil, time.Now()
+	confined, began, seen := admin.Memory(ctx) != nil, time.Now(), uint64(0)
 	return func(e *spool.Entry) bool {
-		if confined && time.Since(began) > searchSlice {
+		if confined && e.Number > seen && time.Since(began) > searchSlice { // Delete holds a lock when it tests a page again
 			time.Sleep(min(searchRest*time.Since(began), maxSearchPause))
 			began = time.Now()
 		}
+		seen = max(seen, e.Number)
 		m := e.Message
 		return (!oneMountpoint || m.Mountpoint == mountpoint) && // first, so that the duration reveals nothing about others
 			(text == "" || e.ID == id) && (filter == "" || topic.Match(filter, m.Topic)) &&
