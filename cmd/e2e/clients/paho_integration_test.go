@@ -47,7 +47,11 @@ func TestIntegration_Paho311(t *testing.T) {
 	again := paho.NewClient(paho.NewClientOptions().AddBroker("tcp://" + d.Ready["tcp.default"]).SetClientID("sub").SetCleanSession(false).
 		SetDefaultPublishHandler(func(_ paho.Client, m paho.Message) { got <- m }))
 	e2etest.WaitToken(t, again.Connect())
-	if m := receive(t, got); string(m.Payload()) != "waits" {
+	m := receive(t, got)
+	for m.Duplicate() && m.Topic() == "a/b" { // Paho acknowledges after the handler, so DISCONNECT may have come first
+		m = receive(t, got)
+	}
+	if string(m.Payload()) != "waits" {
 		t.Errorf("got %s", m.Payload())
 	}
 	again.Disconnect(100)
