@@ -264,6 +264,9 @@ func (c *Conn) startFeeding(cl *registry.Client, sub mqtt.Subscription, r FeedRe
 
 // resumeFeeds starts the session's subscriptions to feeds on a new connection. Called with the lock held.
 func (c *Conn) resumeFeeds(cl *registry.Client) {
+	if cl.Session().SubscriptionCount() == 0 { // the iteration allocates
+		return
+	}
 	for sent, sub := range cl.Session().Subscriptions() {
 		if c.isFed(cl, sent) {
 			c.startFeeding(cl, sub, nil)

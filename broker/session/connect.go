@@ -164,8 +164,7 @@ type Accepted struct {
 //
 // Spec: MQTT 5.0 §3.2, §4.4 [MQTT-4.4.0-1], [MQTT-4.4.0-2].
 func (m *Machine) Accept(now time.Time, st *State, a Accepted, b *store.Batch) *mqtt.Error {
-	ack := m.connack(a)
-	if !m.send(&ack) {
+	if !m.sendConnack(m.connack(a)) {
 		return m.CheckAccept(a)
 	}
 	m.st, m.phase = st, Connected
@@ -182,6 +181,18 @@ func (m *Machine) Accept(now time.Time, st *State, a Accepted, b *store.Batch) *
 		m.trim(b)
 	}
 	return nil
+}
+
+// sendConnack is send without an allocation for most clients. A CONNACK has the size class of a client's long-lived objects, and would
+// leave a gap in the heap beside each.
+func (m *Machine) sendConnack(ack packet.Connack) (sent bool) {
+	if m.maxPacket > 0 {
+		return m.send(new(ack))
+	}
+	o := ensure(&m.out)
+	o.own = ack.Append(o.own, m.version)
+	m.ensureTally().Sent[packet.TypeConnack]++
+	return true
 }
 
 // CheckAccept returns the error that Accept would return. It changes nothing.

@@ -35,6 +35,7 @@ type lines struct {
 	slog.Handler // writes the attributes to buf
 	mu           *sync.Mutex
 	buf          *bytes.Buffer
+	record       *slog.Record // the argument of write, which would otherwise be allocated for each line
 	write        func(r *slog.Record, rest []byte)
 	derived      bool // Handler has attributes or groups of its own
 }
@@ -42,7 +43,7 @@ type lines struct {
 // newLines returns a handler that calls write, one at a time; rest is valid during the
 // call.
 func newLines(write func(r *slog.Record, rest []byte)) lines {
-	l := lines{mu: new(sync.Mutex), buf: new(bytes.Buffer), write: write}
+	l := lines{mu: new(sync.Mutex), buf: new(bytes.Buffer), record: new(slog.Record), write: write}
 	l.Handler = slog.NewTextHandler(l.buf,
 		&slog.HandlerOptions{Level: all.Level, ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr {
 			if len(groups) == 0 && (a.Key == slog.LevelKey || a.Key == slog.MessageKey) {
@@ -58,17 +59,19 @@ func (l lines) Handle(ctx context.Context, r slog.Record) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.buf.Reset()
+	*l.record = r
+	defer func() { *l.record = slog.Record{} }()
 	if !l.derived {
-		if rest, ok := appendSimpleAttrs(l.buf.AvailableBuffer(), &r); ok {
+		if rest, ok := appendSimpleAttrs(l.buf.AvailableBuffer(), l.record); ok {
 			l.buf.Write(rest) // keeps the memory if it has grown
-			l.write(&r, bytes.TrimSpace(rest))
+			l.write(l.record, bytes.TrimSpace(rest))
 			return nil
 		}
 	}
 	bare := r
 	bare.Time = time.Time{} // which is then left out
 	err := l.Handler.Handle(ctx, bare)
-	l.write(&r, bytes.TrimSpace(l.buf.Bytes()))
+	l.write(l.record, bytes.TrimSpace(l.buf.Bytes()))
 	return err
 }
 

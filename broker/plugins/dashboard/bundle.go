@@ -5,16 +5,12 @@ import (
 	"embed"
 	"encoding/hex"
 	"io/fs"
-	"sync"
 )
 
 //go:embed bundle
 var bundle embed.FS
 
-// codeMirror returns the module that make dashboard has bundled.
-var codeMirror = sync.OnceValue(func() *file { return bundledModule(bundle) })
-
-// bundledModule returns the bundle, or an empty module if it was not built. The page then uses its plain editor.
+// bundledModule returns the result of make dashboard, or an empty module if it was not built. The page then uses its plain editor.
 func bundledModule(from fs.FS) *file {
 	data, err := fs.ReadFile(from, "bundle/codemirror.js")
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"path"
 	"strconv"
+	"sync"
 )
 
 //go:embed assets
@@ -23,9 +24,8 @@ type file struct {
 	data      []byte
 }
 
-// Handler serves the page at / and /status, and its files below /page/. They need no API key, so they
-// are the same on all machines. Safe for concurrent use.
-func Handler() http.Handler {
+// servedFiles returns the files by path. They are copied to the heap, so that waits for the first request.
+var servedFiles = sync.OnceValue(func() map[string]*file {
 	served := map[string]*file{}
 	entries, _ := fs.ReadDir(files, "assets") // reading embedded files cannot fail
 	for _, e := range entries {
@@ -33,12 +33,18 @@ func Handler() http.Handler {
 		sum := sha256.Sum256(data)
 		served["/page/"+e.Name()] = &file{kind: kindOf(e.Name()), tag: `"` + hex.EncodeToString(sum[:8]) + `"`, data: data}
 	}
-	served["/page/codemirror.js"] = codeMirror()
+	served["/page/codemirror.js"] = bundledModule(bundle)
 	served["/"] = served["/page/index.html"]
 	served["/status"] = served["/"]
 	delete(served, "/page/index.html")
+	return served
+})
+
+// Handler serves the page at / and /status, and its files below /page/. They need no API key, so they
+// are the same on all machines. Safe for concurrent use.
+func Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		f := served[r.URL.Path]
+		f := servedFiles()[r.URL.Path]
 		switch {
 		case f == nil:
 			http.NotFound(w, r)
