@@ -267,7 +267,7 @@ func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, 
 // MayDeliver decides whether a client gets a message. as replaces the message, unless it is nil. It may wait if pacesCopy.
 func (s *Server) MayDeliver(ctx context.Context, chain *hook.Chain,
 	d *hook.Deliver) (v hook.Verdict, as *mqtt.Message) {
-	if a, limit := s.pacesCopy(chain, d.Message); a != nil && a.AwaitCopy(d.Client.WaitContext(ctx), d.Message.Size(), limit) != nil {
+	if pacesCopy(chain, d.Message) && !s.awaitCopy(ctx, d) {
 		return hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: "the client has left"}, nil
 	}
 	v, r := chain.OnDeliver(ctx, d)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -140,6 +141,40 @@ func TestPendingConnections_FairShares(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestLoginChecks_OutliveConnections: a login that another one has replaced stays charged while a plugin checks it.
+func TestLoginChecks_OutliveConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Pressure: pressure.NewFixed(0, 64<<20), Set: []string{"allow_anonymous=off"}})
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+		plugin := new(slowLogin)
+		if err := b.SetHooks([]hook.Plugin{{Name: "slow", Hooks: plugin, Blocks: func(string) bool { return true }}}); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 1000 {
+			c := b.Dial()
+			_, _ = c.Write((&packet.Connect{Version: mqtt.V5, ClientID: fmt.Sprint(i)}).Append(nil, mqtt.V5)) // fails if the broker closes this one
+			go io.Copy(io.Discard, c)
+			synctest.Wait()
+		}
+		if held, share := plugin.calls.Load()*(16<<10), b.Ledger.TenantMemory().Capacity()/4; held > share || held < share/2 {
+			t.Errorf("the checks hold %d bytes of %d", held, share)
+		}
+		<-time.After(time.Minute)
+		if n := b.Ledger.Pool(ledger.Budget{Name: "login_checks"}).Used(); n != 0 {
+			t.Errorf("%d bytes stay charged", n)
+		}
+		b.Connect(packet.Connect{ClientID: "later"})
+	})
+}
+
+type slowLogin struct{ calls atomic.Int64 }
+
+func (s *slowLogin) AuthOnRegister(context.Context, *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	s.calls.Add(1)
+	<-time.After(time.Second)
+	return hook.Accept, nil
 }
 
 type wrongPassword struct{}

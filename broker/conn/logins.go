@@ -42,6 +42,7 @@ type logins struct {
 type chargedLogin struct {
 	hold    *ledger.Hold
 	removed chan struct{} // closed when the charge ends; nil until its CONNECT has arrived
+	connect int64         // the bytes of addConnect
 }
 
 // evictionSample is how many logins are compared to find one to close.
@@ -103,7 +104,7 @@ func (l *logins) addConnect(c *Conn, bytes int64) (worst []*Conn, fits bool) {
 	if !is || x.removed != nil {
 		return nil, true
 	}
-	l.charged[c] = chargedLogin{x.hold, make(chan struct{})}
+	l.charged[c] = chargedLogin{x.hold, make(chan struct{}), bytes}
 	for x.hold.Reserve(bytes) != nil {
 		if bytes > registrationBytes+smallLogin {
 			l.remove(c)
@@ -121,11 +122,16 @@ func (l *logins) addConnect(c *Conn, bytes int64) (worst []*Conn, fits bool) {
 	return worst, true
 }
 
-// removal returns the channel that is closed when a login is no longer charged, or nil.
-func (l *logins) removal(c *Conn) <-chan struct{} {
+// charge returns the memory that checking a login needs, and the channel that is closed when the login is removed. Both are zero
+// for one that is not charged.
+func (l *logins) charge(c *Conn) (bytes int64, removed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.charged[c].removed
+	x, is := l.charged[c]
+	if !is {
+		return 0, nil
+	}
+	return max(x.connect, int64(registrationBytes+l.input[c])), x.removed
 }
 
 // smallLogin is how many bytes each client may send to log in, whatever others send.
@@ -480,9 +486,26 @@ func (in *reader) afterBackoff(now time.Time, a LoginAttempt, blocks bool, check
 		return
 	}
 	in.runOnWorker(func(time.Time) {
-		if a.attempt.WaitUnless(in.conn.listener.logins.removal(in.conn), in.conn.gone) {
-			defer a.End(nil, nil)
-			check(time.Now())
+		c := in.conn
+		bytes, removed := c.listener.logins.charge(c)
+		if !a.attempt.WaitUnless(removed, c.gone) {
+			return
 		}
+		defer a.End(nil, nil)
+		if c.info.Ended() {
+			return
+		}
+		if bytes > 0 { // the charge of a login ends with its connection, but a plugin may go on waiting
+			hold := c.srv.loginChecks.Hold(c.listener.loginPayer())
+			defer hold.Close()
+			if hold.Reserve(bytes) != nil {
+				c.refuseLogin(time.Now(), tooManyChecks)
+				return
+			}
+		}
+		check(time.Now())
 	})
 }
+
+var tooManyChecks = hook.Verdict{Decision: hook.Deny, Outage: hook.ConnectionsOutage,
+	Reason: "too many earlier logins of the listener still wait for an authentication plugin (see ledger show pool=login_checks); the client can retry"}

@@ -87,8 +87,7 @@ func (c *Conn) callOnDeliver(most int, async bool) {
 			return
 		}
 		it, chain := &q.Item, c.listener.Chain()
-		paced, _ := c.srv.pacesCopy(chain, it.Message)
-		blocks := paced != nil || chain.BlocksDeliver(it.Message.Topic, len(it.Message.Payload))
+		blocks := pacesCopy(chain, it.Message) || chain.BlocksDeliver(it.Message.Topic, len(it.Message.Payload))
 		if !async && (blocks || n > most) {
 			c.send(time.Now()) // permitted messages do not wait for the next answer
 			c.spawn(c.callOnDeliverAsync)

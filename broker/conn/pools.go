@@ -23,6 +23,7 @@ func (s *Server) ChargeTo(l *ledger.Ledger) {
 	s.loginInput = l.Pool(ledger.Budget{Name: "login_input", Resource: ledger.Memory, Limit: s.partOfMemory(16), Separate: true})
 	s.pending = l.Pool(ledger.Budget{Name: "pending_connections", Resource: ledger.Memory, Separate: true,
 		Limit: func() int64 { return l.TenantMemory().Capacity() / 4 }})
+	s.loginChecks = l.Pool(ledger.Budget{Name: "login_checks", Resource: ledger.Memory, Separate: true, Limit: s.pending.Capacity})
 	// Separate, because a tenant that has reached its share of memory must still be able to replace its connections.
 	s.registrations = l.Pool(ledger.Budget{Name: "registrations", Resource: ledger.Memory, Limit: s.partOfMemory(16), Separate: true})
 	s.reservations.ledger = l

@@ -102,6 +102,7 @@ type Server struct {
 	connectionMemory *ledger.Pool // likewise
 	handshakes       *ledger.Pool
 	loginInput       *ledger.Pool // of clients that are not logged in, see loginCharge
+	loginChecks      *ledger.Pool // of logins that a plugin is checking on a worker
 	pending          *ledger.Pool // see ListenerMemory.Admit
 	registrations    *ledger.Pool // of tenants
 	queues           *ledger.Pool // the memory of long queues; a message counts for each queue that has it

@@ -93,50 +93,52 @@ const (
 
 // ReadLimit implements engine.ReadLimiter. A client that has not logged in may belong to any tenant.
 func (c *Conn) ReadLimit() int {
-	if c.client.Load() == nil {
-		if len(c.srv.Tenants.All()) > 0 {
-			return shortRead
-		}
-	} else if a := c.account(); a != nil && (a.ParkedInput.Load() >= maxParkedInput || a.InputPaced()) {
+	if len(c.srv.Tenants.All()) == 0 {
+		return math.MaxInt
+	}
+	if c.client.Load() == nil || c.pacer().InputPaced() {
+		return shortRead
+	}
+	if a := c.account(); a != nil && a.ParkedInput.Load() >= maxParkedInput {
 		return shortRead
 	}
 	return math.MaxInt
 }
 
+func (c *Conn) pacer() *tenancy.Pacer { return c.srv.Tenants.Pacer(c.info.Key.Mountpoint) }
+
 // minPacedInput is the number of bytes, such as those of some acknowledgements, that a connection can read without a pause.
 const minPacedInput = 128
 
-// paceInput applies tenancy.Account.PaceInput while half of memory_limit is in use, and reports whether the connection pauses. That
-// includes one that has hung up, since its messages take as much memory. Called without the lock.
+// paceInput applies tenancy.Pacer.PaceInput while a broker with tenants uses half of memory_limit, and reports whether the connection
+// pauses. That includes one that has hung up, since its messages take as much memory. Called without the lock.
 func (c *Conn) paceInput(now time.Time, arrived int) (paused bool) {
-	if arrived <= minPacedInput || c.client.Load() == nil {
-		return false
-	}
-	a := c.account()
-	if a == nil {
+	if arrived <= minPacedInput || len(c.srv.Tenants.All()) == 0 || c.client.Load() == nil {
 		return false
 	}
 	used, limit := c.srv.Pressure.Memory()
 	if limit <= 0 || used < limit/2 {
 		return false
 	}
-	wait := a.PaceInput(now, arrived, limit)
+	wait := c.pacer().PaceInput(now, arrived, limit)
 	if wait > 0 {
 		c.throttle(now, wait)
 	}
 	return wait > 0
 }
 
-// minPacedCopy is the size in bytes from which on_deliver is paced for a tenant's message, because it may copy it for each receiver.
+// minPacedCopy is the size in bytes from which on_deliver is paced for a message, because it may copy it for each receiver.
 const minPacedCopy = 16 << 10
 
-// pacesCopy returns the tenant of such a message and memory_limit, or nil.
-func (s *Server) pacesCopy(chain *hook.Chain, m *mqtt.Message) (_ *tenancy.Account, limit int64) {
-	_, limit = s.Pressure.Memory()
-	if limit <= 0 || m.Size() < minPacedCopy || !chain.HasOnDeliver() || !chain.DecidesDelivery(m.Topic) {
-		return nil, 0
-	}
-	return s.Tenants.Of(m.Mountpoint), limit
+// pacesCopy reports whether m is such a message.
+func pacesCopy(chain *hook.Chain, m *mqtt.Message) bool {
+	return m.Size() >= minPacedCopy && chain.HasOnDeliver() && chain.DecidesDelivery(m.Topic)
+}
+
+// awaitCopy waits until on_deliver may copy a message. It returns false if the client has left.
+func (s *Server) awaitCopy(ctx context.Context, d *hook.Deliver) bool {
+	_, limit := s.Pressure.Memory()
+	return limit <= 0 || s.Tenants.Pacer(d.Message.Mountpoint).AwaitCopy(d.Client.WaitContext(ctx), d.Message.Size(), limit) == nil
 }
 
 // inputCharge is what a connection has added to the ParkedInput of an account.

@@ -39,6 +39,7 @@ type Accounts struct {
 	all      atomic.Pointer[map[string]*Account] // immutable
 	mu       sync.Mutex                          // serializes Update
 	whenFull atomic.Int64                        // of the broker
+	outside  Pacer                               // of all mountpoints that are not tenants
 }
 
 // Of returns the account of a mountpoint, or nil.
@@ -75,7 +76,7 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1), Loading: make(Semaphore, 2),
 				Redistributing: make(Semaphore, 1), HandingOver: make(Semaphore, 1), Ending: make(Semaphore, 1),
 				Reviewing: make(Semaphore, 1), Reauthorizing: make(Semaphore, 8),
-				Registering: make(Semaphore, 64), copying: make(Semaphore, 1), absentNodes: s.AbsentNodes, diskRest: s.DiskRest}
+				Registering: make(Semaphore, 64), absentNodes: s.AbsentNodes, diskRest: s.DiskRest}
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
 			all[mountpoint].paidUntil.Store(0)
@@ -128,15 +129,11 @@ type Account struct {
 	diskRest    func() time.Duration // likewise
 	// paidUntil is the beat.Stamp at which the messages so far would have been within the rate.
 	paidUntil atomic.Int64
-	// readUntil is the same for PaceInput, and copiedUntil for AwaitCopy.
-	readUntil, copiedUntil atomic.Int64
-	copying                Semaphore
-	// slowUntil is when the last NoteExcess stops counting; 0 = there was none.
-	slowUntil atomic.Int64
 	// busyUntil is paidUntil for the time of IfTimeLeft.
 	busyUntil atomic.Int64
 	timed     atomic.Int64 // running calls of IfTimeLeft
 	later     Queue
+	pacer     Pacer
 }
 
 // farBehind is twice the bytes of Uncommitted at which publishers pause.

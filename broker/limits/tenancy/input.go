@@ -2,6 +2,7 @@ package tenancy
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,40 +19,56 @@ const (
 	inputBurst   = 50 * time.Millisecond
 )
 
-// NoteExcess records that the tenant's clients hold more memory than they may. a may be nil.
-func (a *Account) NoteExcess(now time.Time) {
-	if a != nil {
-		a.slowUntil.Store(beat.Stamp(now) + int64(slowFor))
-	}
+// Pacer limits how fast the clients of a tenant, or all other clients together, can fill memory. Safe for concurrent use. The zero
+// value is ready.
+type Pacer struct {
+	// readUntil is the beat.Stamp at which the input so far would have been within the rate. copiedUntil is the same for copies.
+	readUntil, copiedUntil atomic.Int64
+	// slowUntil is when the last NoteExcess stops counting; 0 = there was none.
+	slowUntil atomic.Int64
+	once      sync.Once // makes copying
+	copying   Semaphore
 }
 
-// PaceInput is Pace for n bytes that were read. memoryLimit is in bytes, and above 0.
-func (a *Account) PaceInput(now time.Time, n int, memoryLimit int64) (wait time.Duration) {
-	return a.paceMemory(&a.readUntil, now, n, memoryLimit)
+// Pacer returns the Pacer of a mountpoint. s must not be nil.
+func (s *Accounts) Pacer(mountpoint string) *Pacer {
+	if a := s.Of(mountpoint); a != nil {
+		return &a.pacer
+	}
+	return &s.outside
+}
+
+// NoteExcess records that the clients hold more memory than they may.
+func (p *Pacer) NoteExcess(now time.Time) { p.slowUntil.Store(beat.Stamp(now) + int64(slowFor)) }
+
+// PaceInput is Account.Pace for n bytes that were read. memoryLimit is in bytes, and above 0.
+func (p *Pacer) PaceInput(now time.Time, n int, memoryLimit int64) (wait time.Duration) {
+	return p.paceMemory(&p.readUntil, now, n, memoryLimit)
 }
 
 // AwaitCopy waits until a hook may make a copy of n bytes for one receiver of a message, or ctx ends. Copies have the same rate as input.
-func (a *Account) AwaitCopy(ctx context.Context, n int, memoryLimit int64) error {
+func (p *Pacer) AwaitCopy(ctx context.Context, n int, memoryLimit int64) error {
+	p.once.Do(func() { p.copying = make(Semaphore, 1) })
 	select {
-	case a.copying <- struct{}{}: // one at a time, so that NoteExcess slows those that wait too
-		defer a.copying.Unlock()
+	case p.copying <- struct{}{}: // one at a time, so that NoteExcess slows those that wait too
+		defer p.copying.Unlock()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	time.Sleep(a.paceMemory(&a.copiedUntil, time.Now(), n, memoryLimit))
+	time.Sleep(p.paceMemory(&p.copiedUntil, time.Now(), n, memoryLimit))
 	return nil
 }
 
-func (a *Account) paceMemory(debt *atomic.Int64, now time.Time, n int, memoryLimit int64) (wait time.Duration) {
+func (p *Pacer) paceMemory(debt *atomic.Int64, now time.Time, n int, memoryLimit int64) (wait time.Duration) {
 	fill := fillTime
-	if until := a.slowUntil.Load(); until != 0 && until > beat.Stamp(now) {
+	if until := p.slowUntil.Load(); until != 0 && until > beat.Stamp(now) {
 		fill = slowFillTime
 	}
 	return max(0, addDebt(debt, now, time.Duration(float64(fill)*float64(n)/float64(memoryLimit)))-inputBurst)
 }
 
-// InputPaced reports whether the tenant is well above the rate of PaceInput, as when many connections begin to send at once.
-func (a *Account) InputPaced() bool {
-	until := a.readUntil.Load()
+// InputPaced reports whether the clients are well above the rate of PaceInput, as when many connections begin to send at once.
+func (p *Pacer) InputPaced() bool {
+	until := p.readUntil.Load()
 	return until != 0 && until-beat.Stamp(time.Now()) > int64(2*inputBurst)
 }

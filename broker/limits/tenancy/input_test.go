@@ -9,7 +9,7 @@ import (
 func TestPaceInput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 256 << 20
-		var a Account
+		var a Pacer
 		for _, want := range []time.Duration{fillTime, slowFillTime, fillTime} {
 			if want == slowFillTime {
 				a.NoteExcess(time.Now())

@@ -82,9 +82,7 @@ func (a authenticator) check(ctx context.Context, text []byte, c *hook.Client, a
 		return nil, noToken
 	}
 	work := &turn{slots: a.turns, mountpoint: c.Key.Mountpoint}
-	if work.mountpoint != "" {
-		ctx = c.WaitContext(ctx)
-	}
+	ctx = c.WaitContext(ctx)
 	if work.take(ctx) != nil {
 		return nil, hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: errGone.Error()}
 	}
@@ -161,7 +159,7 @@ func (a authenticator) try(ctx context.Context, work *turn, providers []*provide
 	return nil, worst
 }
 
-// turn is the right to compute for a login. A mountpoint other than the default one gets half of the processors. One turn covers all
+// turn is the right to compute for a login. The default mountpoint gets all processors, and another one half of them. One turn covers all
 // steps, so that logins do not wait with their decoded tokens.
 type turn struct {
 	slots      *fair.Slots
@@ -171,9 +169,11 @@ type turn struct {
 
 // take waits for the turn. The error is that of ctx.
 func (t *turn) take(ctx context.Context) (err error) {
+	processors := runtime.GOMAXPROCS(0)
 	if t.mountpoint != "" {
-		t.release, err = t.slots.Take(ctx, t.mountpoint, max(1, runtime.GOMAXPROCS(0)/2))
+		processors = max(1, processors/2)
 	}
+	t.release, err = t.slots.Take(ctx, t.mountpoint, processors)
 	return err
 }
 

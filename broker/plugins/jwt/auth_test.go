@@ -279,14 +279,19 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// TestCheck_EndsWithTheConnection: the ledger does not count a login that has ended, so it must not wait for its turn.
+// TestCheck_EndsWithTheConnection: a login that has ended does not wait for its turn.
 func TestCheck_EndsWithTheConnection(t *testing.T) {
+	endsWithTheConnection(t, "")
+	endsWithTheConnection(t, "acme")
+}
+
+func endsWithTheConnection(t *testing.T, mountpoint string) {
 	synctest.Test(t, func(t *testing.T) {
-		a, c := authenticator{turns: new(fair.Slots)}, &hook.Client{Key: mqtt.SessionKey{Mountpoint: "acme"}}
+		a, c := authenticator{turns: new(fair.Slots)}, &hook.Client{Key: mqtt.SessionKey{Mountpoint: mountpoint}}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		for err := error(nil); err == nil; { // others have all turns
-			err = (&turn{slots: a.turns, mountpoint: "acme"}).take(ctx)
+			err = (&turn{slots: a.turns, mountpoint: mountpoint}).take(ctx)
 		}
 		time.AfterFunc(time.Second, c.End)
 		if l, v := a.check(context.Background(), []byte(valid("")), c, false); l != nil || v.Decision != hook.Deny || !v.Undecided {

@@ -25,6 +25,7 @@ import (
 
 	jwtlib "github.com/golang-jwt/jwt/v5"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 )
 
@@ -159,7 +160,7 @@ func TestKeyCache(t *testing.T) {
 			t.Helper()
 			got, x := "valid", parseToken([]byte(sign("EdDSA", id, signers[id], "{}")))
 			if valid, _ := p.verifyCached(x); !valid {
-				if r := p.verifyFresh(t.Context(), x, false, new(turn)); r != nil {
+				if r := p.verifyFresh(t.Context(), x, false, &turn{slots: new(fair.Slots)}); r != nil {
 					got = map[class]string{unverified: "refused", outage: "outage"}[r.class]
 				}
 			}

@@ -87,7 +87,9 @@ func (r *Registry) CountUsers(isolate bool) (excess map[mqtt.Principal]int64) {
 		most := r.allowance(party, n, limit)
 		if n > most {
 			confined[party] = true
-			r.Tenants.Of(party.Identity().Mountpoint).NoteExcess(time.Now())
+			if isolate {
+				r.Tenants.Pacer(party.Identity().Mountpoint).NoteExcess(time.Now())
+			}
 		}
 		n -= closing[party]
 		if n > most+most/4 && isolate && sessions >= 0 {

@@ -41,6 +41,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/sink/kafka/kafkatest"
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
@@ -55,12 +56,14 @@ type resource struct {
 	name   string
 	set    []string
 	script string // in Lua; "" = none
+	// start starts the servers that the broker needs, and returns further settings. It may be nil.
+	start func(t *testing.T) (set []string)
 	// exhaust asks for more than there is, and reports whether it has met a limit.
 	exhaust func(acme *tenant) bool
 	// use is what a client of another tenant must be able to do meanwhile, in addition to tenant.work. It may be nil.
 	use      func(beta *tenant) error
 	restart  bool // the data is stored, so the other tenant is tried after a restart too
-	outside  bool // a flood that is repeated by a user outside a tenant
+	outside  bool // a flood that is repeated by a user of the default mountpoint
 	noTenant bool // this is that repetition
 }
 
@@ -198,6 +201,8 @@ var resources = []resource{
 		return strings.Contains(strings.Join(x.broker.Admin(x.t, "spool", "list", "name=queue.acme"), ""), "jobs/kept")
 	}, use: func(x *tenant) error { return x.echo("$queue/beta", "jobs/t") }, set: []string{"queue.acme.max_bytes=1MB", "queue.acme.when_full=drop_oldest"}},
 	{name: "sink", exhaust: func(x *tenant) bool { return x.fill("t") }, set: append(deadSink("t"), "sink.s.max_bytes=2MB")},
+	{name: "bridge", restart: true, exhaust: func(x *tenant) bool { return x.fill("t") },
+		set: []string{"bridge.tcp.b=127.0.0.1:1", "bridge.tcp.b.mountpoint=acme", "bridge.tcp.b.topic.1=t out 1", "bridge.tcp.b.max_bytes=2MB"}},
 	{name: "Sparkplug births", exhaust: func(x *tenant) bool {
 		c := x.client()
 		for i, birth := range append([][]byte{compressedBirth(200_000)}, slices.Repeat([][]byte{compressedBirth(5000)}, 60)...) {
@@ -408,6 +413,17 @@ var floods = []resource{
 		}
 		return true
 	}},
+	{name: "Kafka sink and source", start: func(t *testing.T) []string {
+		records := kafkatest.Start(t, 4, "records").URL("records")
+		return []string{"sink.s.url=" + records, "source.k.url=" + records}
+	}, exhaust: func(x *tenant) bool {
+		x.check(x.client().subscribe("in")) // it does not read
+		c := x.client()
+		for range memoryLimit / largePayload * 5 / 4 {
+			x.check(c.publish("out", noise[:largePayload], false))
+		}
+		return x.dropped()
+	}, set: []string{"sink.s.topic=out", "sink.s.mountpoint=acme", "source.k.topic=in", "source.k.mountpoint=acme"}},
 	{name: "socket buffers", exhaust: func(x *tenant) bool {
 		for range 1500 {
 			x.check(x.client().subscribe("t"))
@@ -429,7 +445,7 @@ var floods = []resource{
 		}
 		return !refused(2000, func(int) error { return x.do("user/show") }) && x.counted("queue_message_in") < 3000*500
 	}},
-	{name: "small messages for clients that do not read", exhaust: func(x *tenant) bool {
+	{name: "small messages for clients that do not read", outside: true, exhaust: func(x *tenant) bool {
 		for range 8000 {
 			x.check(x.client().subscribe("t"))
 		}
@@ -582,7 +598,7 @@ var floods = []resource{
 		x.stall(1500, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
 		return x.rises("connections_shed")
 	}},
-	{name: "output buffers", exhaust: func(x *tenant) bool {
+	{name: "output buffers", outside: true, exhaust: func(x *tenant) bool {
 		x.stall(30, packet.Connect{}, 3000, mqtt.AtMostOnce)
 		return x.rises("connections_shed")
 	}, set: []string{"max_output_bytes=8MB"}},
@@ -777,7 +793,7 @@ var floods = []resource{
 		}
 		return true
 	}, set: []string{"topic_alias_max_client=10"}},
-	{name: "a burst of incomplete packets", exhaust: func(x *tenant) bool {
+	{name: "a burst of incomplete packets", outside: true, exhaust: func(x *tenant) bool {
 		whole := (&packet.Publish{Topic: "t", Payload: noise[:60_000]}).Append(nil, mqtt.V5)
 		var all []peer
 		for range 6000 {
@@ -788,14 +804,14 @@ var floods = []resource{
 		}
 		return timetest.Until(time.Minute, func() bool { return x.counted("connections_shed") > 3000 })
 	}},
-	{name: "copies made by on_deliver", script: `hooks = {on_deliver = function(m) return {payload = m.payload .. "!"} end}`, exhaust: func(x *tenant) bool {
+	{name: "copies made by on_deliver", outside: true, script: `hooks = {on_deliver = function(m) return {payload = m.payload .. "!"} end}`, exhaust: func(x *tenant) bool {
 		for range 700 {
 			x.check(x.client().subscribe("t"))
 		}
 		x.check(x.client().publish("t", noise, false))
 		return timetest.Until(time.Minute, func() bool { return x.counted("connections_shed") > 200 })
 	}},
-	{name: "token rules of refused clients", exhaust: func(x *tenant) bool {
+	{name: "token rules of refused clients", outside: true, exhaust: func(x *tenant) bool {
 		var rules []string
 		for i := range 250 {
 			rules = append(rules, fmt.Sprint(i, "/${client_attrs.a}"))
@@ -921,11 +937,16 @@ func (r resource) run(t *testing.T, minFree int64) {
 		}
 		set = append(set, "plugins.lua=on", "script.script_dir="+scripts)
 	}
-	d := e2etest.StartProcess(t, dir, append(set, r.set...)...)
-	acme, beta := newTenant(t, d, "acme"), newTenant(t, d, "beta")
-	if r.noTenant {
-		d.Admin(t, "tenant", "delete", "mountpoint=acme")
+	set = append(set, r.set...)
+	if r.start != nil {
+		set = append(set, r.start(t)...)
 	}
+	newGreedy := newTenant
+	if r.noTenant {
+		set, newGreedy = slices.DeleteFunc(set, func(s string) bool { return strings.HasSuffix(s, ".mountpoint=acme") }), newOutsider
+	}
+	d := e2etest.StartProcess(t, dir, set...)
+	acme, beta := newGreedy(t, d, "acme"), newTenant(t, d, "beta")
 	serve := func() {
 		err := beta.work()
 		if err == nil && r.use != nil {
@@ -956,7 +977,7 @@ func (r resource) run(t *testing.T, minFree int64) {
 	checkPeakMemory(t, d, memoryLimit)
 	if r.restart {
 		d.Stop()
-		beta.broker = e2etest.StartProcess(t, dir, append(set, r.set...)...)
+		beta.broker = e2etest.StartProcess(t, dir, set...)
 		serve()
 		checkPeakMemory(t, beta.broker, memoryLimit)
 	}
@@ -1044,6 +1065,11 @@ type tenant struct {
 func newTenant(t *testing.T, d *e2etest.Process, name string) *tenant {
 	d.Admin(t, "tenant", "add", "mountpoint="+name)
 	return (&tenant{t: t, broker: d, name: name, key: d.Admin(t, "api-key", "create", "mountpoint="+name, "scope=mgmt")[0]}).anotherUser()
+}
+
+// newOutsider returns a user of the default mountpoint, with a key of the operator. name is that of its listener.
+func newOutsider(t *testing.T, d *e2etest.Process, name string) *tenant {
+	return (&tenant{t: t, broker: d, name: name, key: d.Admin(t, "api-key", "create", "scope=mgmt")[0]}).anotherUser()
 }
 
 func (x *tenant) anotherUser() *tenant {
