@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/spool"
@@ -39,6 +40,7 @@ type Bridges struct {
 	claims *shared.Collection
 	nodes  func() []*broker.Node // that run on this machine
 	timing Timing
+	memory *ledger.Pool // of the bridges of tenants
 
 	// brokerID identifies this broker, or its cluster, among all brokers with bridges.
 	brokerID    string
@@ -51,7 +53,8 @@ type Bridges struct {
 
 // New returns a set without bridges. They run as services of host, and so end when its plugin stops.
 func New(host *broker.Host, t Timing) *Bridges {
-	s := &Bridges{host: host, log: host.Log, alarms: host.Alarms, claims: host.Shared("bridges"), nodes: host.Nodes,
+	s := &Bridges{memory: host.MemoryPool("bridge_messages", memoryShare),
+		host: host, log: host.Log, alarms: host.Alarms, claims: host.Shared("bridges"), nodes: host.Nodes,
 		timing: t.withDefaults(), brokerID: host.ClusterID()}
 	if s.brokerID == "" {
 		s.proof = rand.Text()

@@ -27,7 +27,7 @@ func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions
 	if err != nil {
 		return err
 	}
-	remote.hasWill = r.spec.notifiesRemote()
+	remote.hasWill, remote.maxQueued = r.spec.notifiesRemote(), r.pageBytes()/2
 	if err := r.adoptAddress(out); err != nil {
 		remote.disconnect()
 		return err
@@ -190,6 +190,7 @@ func (r *runner) connectLocal(key mqtt.SessionKey, cleanStart bool) (*wire, *pac
 		return nil, nil, err
 	}
 	w := newWire(nc, mqtt.V5)
+	w.maxQueued = min(w.maxQueued, 2*r.pageBytes())
 	ack, err := w.connect(&packet.Connect{Version: mqtt.V5, ClientID: key.ClientID, CleanStart: cleanStart, ReceiveMaximum: maxInFlight,
 		HasSessionExpiry: true, SessionExpiry: neverExpires})
 	if err != nil {

@@ -107,7 +107,7 @@ func (x *inbox) index() error {
 			return nil
 		}
 		x.mu.Unlock()
-		page, err := x.consumer.Lease(maxItems, maxBytes)
+		page, err := x.consumer.Lease(maxItems, x.r.pageBytes())
 		x.mu.Lock()
 		if err != nil {
 			return err
@@ -152,7 +152,7 @@ type attempt struct {
 func (x *inbox) publishDue(ctx context.Context) (list []*attempt) {
 	var commits sync.WaitGroup
 	defer commits.Wait()
-	for size := 0; size < maxBytes && ctx.Err() == nil; {
+	for size, limit := 0, x.r.pageBytes(); size < limit && ctx.Err() == nil; {
 		a, now := &attempt{}, time.Now()
 		x.mu.Lock()
 		a.hold, a.position = x.holds.take(now)

@@ -113,7 +113,7 @@ type importer struct {
 func (im *importer) page() (n int, err error) {
 	var page []*mqtt.Message
 	var acks []packet.Packet
-	for size := 0; len(page) < initialPage && size < maxBytes; n++ {
+	for size, limit := 0, im.pageBytes(); len(page) < initialPage && size < limit; n++ {
 		_ = im.wire.nc.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 		p, err := im.wire.next()
 		if errors.Is(err, os.ErrDeadlineExceeded) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/spool"
@@ -28,6 +29,9 @@ type outbox struct {
 	items []*item // read from the sources, and not yet trimmed
 	bytes int     // of their messages
 	next  int     // items before this index are in flight or finished
+
+	limit  int          // of bytes, see reserve
+	memory *ledger.Hold // nil outside a tenant
 
 	link     *link   // nil between connections
 	inFlight int     // items with that flag
@@ -84,7 +88,8 @@ const (
 )
 
 func newOutbox(b *bridge, store stateStore, spools []*spool.Spool) *outbox {
-	return &outbox{b: b, sources: newSources(spools, spool.ConsumerConfig{}), journal: journal{store: store, key: b.journalKey()}}
+	return &outbox{b: b, limit: b.pageBytes(),
+		sources: newSources(spools, spool.ConsumerConfig{}), journal: journal{store: store, key: b.journalKey()}}
 }
 
 // load reads the journal and the held topics.
@@ -110,6 +115,7 @@ func (o *outbox) load() error {
 func (o *outbox) close() {
 	_ = o.trim()
 	o.sources.close()
+	o.memory.Close()
 	o.clearAlarm()
 	o.b.setAside.Store(0)
 }
@@ -159,6 +165,7 @@ func (o *outbox) disconnected(err error, suspect bool) error {
 	}
 	o.link = nil
 	_ = o.trim() // the next connection tries again
+	o.charge()
 	return err
 }
 
@@ -169,7 +176,7 @@ func (o *outbox) setInFlight(n int) {
 
 // hasRoom reports whether a further page of entries may be read.
 func (o *outbox) hasRoom() bool {
-	return len(o.items) <= maxItems/2+o.link.window/2 && o.bytes < maxBytes
+	return len(o.items) <= maxItems/2+o.link.window/2 && o.freeBytes() > 0
 }
 
 func (o *outbox) newItem(src *source, e spool.Entry) *item {
@@ -184,7 +191,7 @@ func (o *outbox) newItem(src *source, e spool.Entry) *item {
 // fill reads entries while there is room for them.
 func (o *outbox) fill() error {
 	for held := false; !held && o.hasRoom() && !o.holds.full(); {
-		src, page, err := o.sources.read(maxItems-len(o.items), maxBytes-o.bytes)
+		src, page, err := o.sources.read(maxItems-len(o.items), o.freeBytes())
 		if err != nil {
 			return fmt.Errorf("bridge: reading the spool: %w", err)
 		}
@@ -219,6 +226,8 @@ func (o *outbox) fill() error {
 
 // flush sends what the window permits.
 func (o *outbox) flush(now time.Time) error {
+	o.reserve()
+	defer o.charge()
 	if err := o.reload(now); err != nil {
 		return err
 	}
@@ -237,7 +246,7 @@ func (o *outbox) flush(now time.Time) error {
 	for _, it := range batch {
 		o.transmit(it, now)
 	}
-	if o.finished < trimAfter {
+	if stalled := o.freeBytes() <= 0 && o.items[0].phase == finished; o.finished < trimAfter && !stalled {
 		return nil
 	}
 	signal(o.sources.ready) // there will be room for more
@@ -450,7 +459,7 @@ func (o *outbox) finish(it *item) {
 	o.finished++
 }
 
-// Finished entries are trimmed when there are trimAfter of them, or after trimDelay.
+// Finished entries are trimmed when there are trimAfter of them, when they keep further ones out, or after trimDelay.
 const (
 	trimAfter = 256
 	trimDelay = 20 * time.Millisecond

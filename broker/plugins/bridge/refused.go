@@ -138,7 +138,7 @@ func (o *outbox) makeRoom(suspect *item) {
 
 // reload reads the messages of held topics whose turn it is.
 func (o *outbox) reload(now time.Time) error {
-	for len(o.items) < maxItems && o.bytes < maxBytes {
+	for len(o.items) < maxItems && o.freeBytes() > 0 {
 		h, p := o.holds.take(now)
 		if h == nil {
 			break

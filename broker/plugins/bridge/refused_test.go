@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -151,6 +153,29 @@ func TestBridge_ClosedForBacklog(t *testing.T) {
 	if r, got := p.wait("idle", isIdle), remote.received(); r.DeadLetters != manyMessages || !slices.Equal(got, series("a", 1, 3)) {
 		t.Errorf("arrived %v, bridge %+v", got, r)
 	}
+}
+
+// TestBridge_ClosedForWholePage: a tenant's bridge finds a witness against a message that is larger than its page, and releases its memory.
+func TestBridge_ClosedForWholePage(t *testing.T) {
+	t.Parallel()
+	var attempts atomic.Int32
+	remote := startFussy(t, mqtt.V311, func(_ *fussy, p packet.Packet) reaction {
+		if m, ok := p.(*packet.Publish); ok && m.Topic == "secret" {
+			attempts.Add(1)
+			return hangUp
+		}
+		return accept
+	})
+	o := brokertest.Options{Pressure: pressure.NewFixed(0, 64<<20), Set: []string{"listener.tcp.default.mountpoint=acme"}}
+	local, p := start(t, o, nowhere, "mountpoint=acme", "mqtt_version=4", "restart_timeout=1", "topic.1=* out 1")
+	local.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+	want := series("a", 300_000, 300_003)
+	send(t, local, slices.Insert(slices.Clone(want), 1, "secret=300000")...)
+	p.configure(append(p.set[1:], "bridge.tcp.br="+remote.addr)...)
+	if r, got := p.wait("idle", isIdle), remote.received(); r.DeadLetters != 1 || attempts.Load() > 8 || !slices.Equal(got, want) {
+		t.Errorf("arrived %v after %d attempts, bridge %+v", got, attempts.Load(), r)
+	}
+	brokertest.Eventually(t, func() bool { return local.Node.MemoryPool("bridge_messages", 16).Used() == 0 })
 }
 
 // TestBridge_IncomingSetAside: incoming messages for which this broker has no room hold up only their own topic, also

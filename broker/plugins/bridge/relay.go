@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/retry"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // relay is one connection to the remote broker. The goroutine of run drives the outbox and the subscriptions. Two
@@ -336,7 +337,7 @@ func (r *relay) fromRemote(p packet.Packet) error {
 
 // copyAck returns an acknowledgement that does not refer to the buffer of its connection.
 func copyAck(a packet.Ack) packet.Ack {
-	return packet.Ack{PacketID: a.PacketID, Code: a.Code, ReasonString: strings.Clone(a.ReasonString)}
+	return packet.Ack{PacketID: a.PacketID, Code: a.Code, ReasonString: strings.Clone(logs.Shorten(a.ReasonString, maxReason))}
 }
 
 // release handles PUBREL of the remote broker.

@@ -9,6 +9,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/retry"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // subscriptions keeps the subscriptions of a bridge at the remote broker. It sends one filter at a time, because cloud
@@ -227,9 +228,12 @@ func refusalOf(p *packet.Suback) error {
 	return nil
 }
 
+// maxReason is how many bytes of a reason string are kept. Each message in flight may get one.
+const maxReason = 200
+
 func withReason(code mqtt.ReasonCode, reason string) string {
 	if reason == "" {
 		return code.String()
 	}
-	return code.String() + ": " + reason
+	return code.String() + ": " + logs.Shorten(reason, maxReason)
 }

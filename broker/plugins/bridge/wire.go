@@ -12,6 +12,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // wire is the connection to one broker. One goroutine at a time calls next, any may call send. send
@@ -27,6 +28,7 @@ type wire struct {
 	reason          atomic.Uint32 // a reason code, see setReason
 	// maxPacket is the size in bytes above which next does not keep a packet in memory; 0 = any size.
 	maxPacket int
+	maxQueued int   // bytes of output, see room
 	skipped   bool  // the last PUBLISH was above maxPacket, and lacks its properties and payload
 	invalid   error // why the last PUBLISH lacks its properties; nil = it has them
 	hasWill   bool  // the peer must publish the will however the connection ends
@@ -44,7 +46,6 @@ type wire struct {
 
 // Limits of a wire.
 const (
-	maxQueued     = 8 << 20 // bytes of output, see room
 	writeTimeout  = 30 * time.Second
 	answerTimeout = 10 * time.Second // for CONNACK, SUBACK and the TLS handshake
 	maxKeptBuffer = 256 << 10        // larger buffers are freed
@@ -52,7 +53,7 @@ const (
 
 func newWire(nc net.Conn, v mqtt.Version) *wire {
 	w := &wire{nc: nc, dec: packet.Decoder{Version: v}, in: make([]byte, 4096), wake: make(chan struct{}, 1),
-		written: make(chan struct{}, 1)}
+		written: make(chan struct{}, 1), maxQueued: maxBytes / 2}
 	w.lastRead.set()
 	w.lastPing.set()
 	return w
@@ -206,7 +207,7 @@ func signal(c chan struct{}) {
 func (w *wire) room() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.out) < maxQueued
+	return len(w.out) < w.maxQueued
 }
 
 // maxAnswers is more acknowledgements than can be pending in both directions, if the remote broker waits for them before it uses a
@@ -310,7 +311,7 @@ func (w *wire) connect(p *packet.Connect) (*packet.Connack, error) {
 	case !ok:
 		return nil, errors.New("bridge: expected CONNACK, got " + answer.Type().String())
 	case ack.Code.IsError():
-		return nil, &refusal{ack.Code, ack.ReasonString}
+		return nil, &refusal{ack.Code, logs.Shorten(ack.ReasonString, maxReason)}
 	case p.CleanStart && ack.SessionPresent: // [MQTT-3.2.2-4]
 		return nil, errors.New("bridge: CONNACK reports a session although CONNECT asked for a clean start")
 	default:

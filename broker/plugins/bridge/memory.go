@@ -1,0 +1,52 @@
+package bridge
+
+import "github.com/lunemq/lunemq/broker/limits/ledger"
+
+const (
+	// memoryShare is the divisor of memory_limit for the bridges of all tenants, and the divisor of that for one page.
+	memoryShare = 16
+	// minPageBytes is what a bridge may read even if its tenant has no room.
+	minPageBytes = 256 << 10
+	// copies is how often a message is in memory: as an entry, and in the output of the connection.
+	copies = 2
+)
+
+// pool returns the pool that the bridge is charged to, or nil outside a tenant.
+func (b *bridge) pool() *ledger.Pool {
+	if mountpoint := b.spec.mountpoint(); mountpoint == "" || b.set.host.Tenants().Of(mountpoint) == nil {
+		return nil
+	}
+	return b.set.memory
+}
+
+// pageBytes returns how many bytes of messages the bridge may read at a time.
+func (b *bridge) pageBytes() int {
+	p := b.pool()
+	if p == nil || p.Capacity() == 0 {
+		return maxBytes
+	}
+	return int(min(max(p.Capacity()/memoryShare, minPageBytes), maxBytes))
+}
+
+// reserve sets limit to what the ledger has room for. The caller reads entries, and then calls charge.
+func (o *outbox) reserve() {
+	if o.memory == nil {
+		o.memory = o.b.pool().Hold(ledger.Mountpoint(o.b.spec.mountpoint()))
+	}
+	o.limit = o.b.pageBytes()
+	if more := int64(copies*o.limit) - o.memory.Size(); more > 0 && o.memory.Reserve(more) != nil {
+		o.limit = minPageBytes
+	}
+}
+
+// charge makes the charge that of the present entries.
+func (o *outbox) charge() { o.memory.Charge(int64(copies*o.bytes) - o.memory.Size()) }
+
+// freeBytes returns how much more the outbox may read. A suspect does not count, because it needs room for a witness.
+func (o *outbox) freeBytes() int {
+	free := o.limit - o.bytes
+	if len(o.items) > 0 && o.items[0].suspected() {
+		free += o.items[0].Message.Size()
+	}
+	return free
+}
