@@ -104,7 +104,7 @@ func (b *batch) send(ctx context.Context) (err error) {
 	}
 	b.failing = time.Time{}
 	if err == nil {
-		err = b.write(ctx, ready)
+		err = b.writeInTurn(ctx, ready, int(hold.Size()))
 	}
 	for _, x := range b.items {
 		if !x.finished && x.failure == nil {
@@ -113,6 +113,29 @@ func (b *batch) send(ctx context.Context) (err error) {
 		b.lastTried = x.entry.Number
 	}
 	return err
+}
+
+// A tenant's batch that has more than largeBatch bytes as JSON waits for memory. A driver keeps up to requestCopies of it.
+const largeBatch, requestCopies = 4 << 20, 3
+
+// writeInTurn is write once there is memory for the request. size is that of the rows, in bytes.
+func (b *batch) writeInTurn(ctx context.Context, items []*item, size int) error {
+	s := b.worker.sink
+	if s.config.Mountpoint == "" { // not a tenant
+		return b.write(ctx, items)
+	}
+	for _, x := range items {
+		m := x.record.Message
+		size += target.EscapedSize(m.Topic) + target.EscapedSize(m.Payload) + target.EscapedSize(m.Properties)
+	}
+	if size > largeBatch {
+		leave, err := s.requests.Enter(ctx, s.config.Mountpoint, func() int64 { return requestCopies * int64(size) })
+		if err != nil {
+			return err
+		}
+		defer leave()
+	}
+	return b.write(ctx, items)
 }
 
 // write sends items in order. If the target rejects them, it sends each half on its own, until the bad ones are alone.

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/internal/health"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
@@ -26,10 +27,11 @@ func Plugin(drivers ...target.Driver) broker.Plugin {
 }
 
 type plugin struct {
-	drivers []target.Driver
-	rows    metric.Rows[Row]
-	host    *broker.Host     // set by Start
-	births  sparkplug.Births // nil if the program lacks the plugin sparkplug
+	drivers  []target.Driver
+	rows     metric.Rows[Row]
+	host     *broker.Host     // set by Start
+	births   sparkplug.Births // nil if the program lacks the plugin sparkplug
+	requests *fair.Gate       // set by Start
 
 	mu    sync.Mutex // guards sinks; no other lock is taken while it is held
 	sinks map[string]*sink
@@ -41,7 +43,7 @@ func (*plugin) Settings() []any {
 }
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
-	p.host = host
+	p.host, p.requests = host, &fair.Gate{Pool: host.TenantPool("sink_requests", 16)}
 	for _, other := range host.Program().Plugins {
 		if births, ok := other.(sparkplug.Births); ok {
 			p.births = births
@@ -105,7 +107,8 @@ func (p *plugin) newSink(c *target.Config) (*sink, error) {
 	}
 	mapping, _ := c.Mapping() // driverFor has checked it
 	return &sink{config: c, driver: d, mapping: mapping, usesHook: c.UsesHook(), onSink: p.host.OnSink, births: p.births, spans: p.host.Spans(),
-		notes: p.host.MemoryPool("sparkplug_excerpts", 16), memory: p.host.MemoryPool("sink_rows", 16), latest: new(atomic.Pointer[spool.Entry])}, nil
+		notes: p.host.MemoryPool("sparkplug_excerpts", 16), memory: p.host.MemoryPool("sink_rows", 16), requests: p.requests,
+		latest: new(atomic.Pointer[spool.Entry])}, nil
 }
 
 func (p *plugin) remove(s *sink) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/span"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/internal/health"
@@ -38,6 +39,7 @@ type sink struct {
 	births   sparkplug.Births // may be nil
 	notes    *ledger.Pool     // the results of noteBirth until they are stored
 	memory   *ledger.Pool     // the rows of a batch
+	requests *fair.Gate       // see batch.writeInTurn
 	spans    *span.Hub        // may be nil
 	status   *health.Status
 	latest   *atomic.Pointer[spool.Entry] // the end of the last batch, for sink test; like status it outlives the settings

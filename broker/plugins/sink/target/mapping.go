@@ -126,7 +126,7 @@ func (m *Mapping) Append(list []*Record, r *Record, hooked []map[string]any, lim
 		r.shared = new(shared)
 	}
 	r.shared.paths = map[*jsonpath.Path]Value{}
-	common := rowOverhead + len(r.Message.Topic) + len(r.Message.Publisher.ClientID) + len(r.Message.Properties) +
+	common := rowOverhead + EscapedSize(r.Message.Topic) + EscapedSize(r.Message.Publisher.ClientID) + len(r.Message.Properties) +
 		2*valueOverhead*len(r.Properties().UserProperties) // drivers may add these to each row
 	origin, _ := strconv.ParseUint(r.ID[16:], 16, 64)
 	all := list
@@ -135,14 +135,14 @@ func (m *Mapping) Append(list []*Record, r *Record, hooked []map[string]any, lim
 		part.number = len(all) - len(list) + 1
 		// The second half of an ID is random, so the following numbers are unused too. They keep the rows in order.
 		x.row, x.ID = part, fmt.Sprintf("%s%016x", r.ID[:16], origin+uint64(part.number))
-		size += common + len(part.value.Text)
+		size += common + part.value.size()
 		for _, fields := range [][]Field{m.fields, m.templates} {
 			for i := range fields {
 				v, err := x.undeclared(&fields[i])
 				if err != nil {
 					return x.locate(fields[i].Errorf("%w", err))
 				}
-				size += valueOverhead + len(v.Text)
+				size += valueOverhead + v.size()
 			}
 		}
 		if size > limit {

@@ -3,6 +3,7 @@ package target
 import (
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -66,9 +67,36 @@ func (v Value) Decoded() Value {
 	return Value{Kind: Text, Text: v.Text}
 }
 
+// EscapedSize returns the bytes that AppendString needs for a text, without the quotes.
+func EscapedSize[T ~string | ~[]byte](text T) int {
+	n := len(text)
+	for i := range len(text) {
+		if c := text[i]; c < ' ' {
+			n += 5
+		} else if c == '"' || c == '\\' {
+			n++
+		}
+	}
+	return n
+}
+
+// size returns about the bytes of AppendJSON.
+func (v Value) size() int {
+	if v.Kind == JSON || !utf8.ValidString(v.Text) {
+		return len(v.Text)
+	}
+	return EscapedSize(v.Text)
+}
+
+// longText is the length from which AppendString allocates only once, with as much to spare for the rest of the record.
+const longText = 16 << 10
+
 // AppendString appends a text in UTF-8 as a JSON string.
 func AppendString(b []byte, s string) []byte {
 	const hex = "0123456789abcdef"
+	if len(s) >= longText {
+		b = slices.Grow(b, EscapedSize(s)+longText)
+	}
 	b = append(b, '"')
 	start := 0
 	for i := range len(s) {

@@ -112,8 +112,8 @@ func (x *Column) cell(r *target.Record) (Cell, error) {
 	return Cell{Text: text}, nil
 }
 
-// maxGrowth is the factor by which its conversion may enlarge an array. 1e399 has 400 digits.
-const maxGrowth = 8
+// Its conversion may enlarge an array by the factor maxGrowth, and at most to three times its size plus maxExtra bytes. 1e399 has 400 digits.
+const maxGrowth, maxExtra = 8, 256 << 10
 
 // array converts each element of a JSON array.
 func (x *Column) array(v target.Value, arrival time.Time) (string, error) {
@@ -124,31 +124,41 @@ func (x *Column) array(v target.Value, arrival time.Time) (string, error) {
 	case x.Class == Other || x.Class == JSON || x.Class == Bytes:
 		return v.Text, nil
 	}
-	b := []byte{'['}
+	b, err := x.appendArray(nil, list, arrival, min(maxGrowth*len(v.Text)+1024, 3*len(v.Text)+maxExtra))
+	if errors.Is(err, errGrowth) {
+		err = fmt.Errorf("%s %w", v.Quoted(), err)
+	}
+	return string(b), err
+}
+
+var errGrowth = errors.New("has too many digits when it is written without exponents")
+
+// appendArray returns errGrowth if b would have more than limit bytes.
+func (x *Column) appendArray(b []byte, list jsonpath.Value, arrival time.Time, limit int) (_ []byte, err error) {
+	b = append(b, '[')
+	start := len(b)
 	for _, item := range list.Items() {
-		if len(b) > 1 {
+		if len(b) > start {
 			b = append(b, ',')
 		}
-		var text string
-		var err error
-		switch element := (target.Value{Kind: target.Payload, Text: item.Raw}).Decoded(); item.Kind {
+		switch item.Kind {
 		case jsonpath.Null:
 			b = append(b, item.Raw...)
 		case jsonpath.Array:
-			text, err = x.array(element, arrival)
-			b = append(b, text...)
+			b, err = x.appendArray(b, item, arrival, limit)
 		default:
-			text, err = x.convert(element, arrival)
+			var text string
+			text, err = x.convert(target.Value{Kind: target.Payload, Text: item.Raw}.Decoded(), arrival)
 			b = target.AppendString(b, text)
 		}
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		if len(b) > maxGrowth*len(v.Text)+1024 {
-			return "", fmt.Errorf("%s has too many digits when it is written without exponents", v.Quoted())
+		if len(b) > limit {
+			return nil, errGrowth
 		}
 	}
-	return string(append(b, ']')), nil
+	return append(b, ']'), nil
 }
 
 var timeOfDay = regexp.MustCompile(`^\d\d?:\d\d(?::[0-5]\d(?:\.(\d*?)0*)?)?$`)
