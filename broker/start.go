@@ -243,7 +243,7 @@ func (b *Broker) listen(cfg *core.Config) (err error) {
 // openAdmin serves the commands of all parts, and returns the addresses of the HTTP listeners.
 func (b *Broker) openAdmin(cfg *core.Config) (addresses []string, err error) {
 	r := admin.NewRegistry()
-	r.Memory = b.core.Node.RequestMemory()
+	r.Memory, r.Log = b.core.Node.RequestMemory(), b.core.Log
 	if cluster := b.program.Cluster; cluster == nil {
 		r.Join(cfg.NodeName.String(), nil)
 	} else if err := cluster.ServeCommands(r); err != nil {

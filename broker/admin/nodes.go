@@ -1,10 +1,13 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -120,8 +123,14 @@ func (r *Registry) execute(ctx context.Context, c *Call) (Result, error) {
 	return r.ExecuteLocal(ctx, c)
 }
 
-// ExecuteLocal runs a parsed call on this node only, regardless of its scope.
-func (r *Registry) ExecuteLocal(ctx context.Context, c *Call) (Result, error) {
+// ExecuteLocal runs a parsed call on this node only, regardless of its scope. A panic of the command becomes an error.
+func (r *Registry) ExecuteLocal(ctx context.Context, c *Call) (res Result, err error) {
+	defer func() { // in a cluster, no HTTP server is above this call
+		if p := recover(); p != nil {
+			cmp.Or(r.Log, slog.Default()).Error("a command panicked; please report this bug", "panic", p, "stack", string(debug.Stack()))
+			res, err = nil, errors.New("the command has failed because of a bug; see the node's log")
+		}
+	}()
 	if c.help {
 		return r.Help(c.Words)
 	}
@@ -144,7 +153,9 @@ func (r *Registry) ExecuteForwarded(ctx context.Context, c *Call) (Result, error
 	if c.Changes() {
 		turn = &r.forwardedChanges
 	}
-	if err := inSlot(ctx, turn, hold.Principal().Identity().Mountpoint, run); err != nil {
+	waiting, cancel := context.WithTimeout(ctx, replyTimeout) // then the caller has given up, and may send further calls
+	defer cancel()
+	if err := inSlot(waiting, turn, hold.Principal().Identity().Mountpoint, run); err != nil {
 		return nil, err
 	}
 	switch {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -197,5 +198,16 @@ func TestRemovedCommand(t *testing.T) {
 	}
 	if help, err := r.Help(nil); err != nil || strings.Contains(string(help), "upgrade") {
 		t.Error(err, help)
+	}
+}
+
+// TestExecuteLocal_Panic: a bug in a command does not end the node.
+func TestExecuteLocal_Panic(t *testing.T) {
+	var logged bytes.Buffer
+	r := NewRegistry()
+	r.Log = slog.New(slog.NewTextHandler(&logged, nil))
+	c := &Call{Command: &Command{Run: func(context.Context, *Call) (Result, error) { panic("planted") }}}
+	if _, err := r.ExecuteLocal(t.Context(), c); err == nil || !strings.Contains(logged.String(), "planted") {
+		t.Errorf("got %v, and the log %q", err, &logged)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -20,6 +21,8 @@ var ErrUsage = errors.New("usage")
 type Registry struct {
 	// Memory is the pool for the requests of tenants; nil = unlimited.
 	Memory *ledger.Pool
+	// Log gets the panics of commands; nil = slog.Default.
+	Log *slog.Logger
 
 	commands map[string]*Command
 	paths    []string // sorted
