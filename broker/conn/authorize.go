@@ -139,6 +139,10 @@ func (s *Server) MayRegister(ctx context.Context, d *Listener, chain *hook.Chain
 	if v.Decision != hook.OK {
 		return v, mod
 	}
+	if own := q.Client.Key.Mountpoint; q.Tenant && mod != nil && mod.Key != nil && mod.Key.Mountpoint != own { // it would use up the tenant's connections
+		return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, File: v.File, Line: v.Line,
+			Reason: fmt.Sprintf("the login is for the mountpoint %q, but the listener belongs to the tenant %q; use another listener", mod.Key.Mountpoint, own)}, nil
+	}
 	return s.checkAccepted(d, q.Client, v, mod)
 }
 

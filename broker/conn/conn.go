@@ -315,8 +315,8 @@ func (c *Conn) close(now time.Time, err error) (first bool) {
 
 // detach tells the registry that the client has lost this connection. Only the first call counts.
 // Called without the lock. A session with many subscriptions may end with the connection; another
-// goroutine does that, so that the event loop is not blocked. A large will is stored again even if it has to wait, so then the end
-// itself waits for the tenant's commits.
+// goroutine does that, so that the event loop is not blocked. A large will is stored again even if it has to wait, and so are large
+// token rules. Then the end itself waits for the tenant's commits.
 func (c *Conn) detach(now time.Time, withWill bool) {
 	cl := c.client.Load()
 	if cl == nil {
@@ -324,22 +324,23 @@ func (c *Conn) detach(now time.Time, withWill bool) {
 	}
 	cl.Lock()
 	many := cl.Attached(c) && cl.Session().SubscriptionCount() > filterChunk
-	large := withWill && cl.Attached(c) && cl.HasLargeWill()
+	a := c.account()
+	waits := a.Overcommitted(0) && cl.Attached(c) && cl.DetachStoresMuch(withWill)
 	cl.Unlock()
-	if a := c.account(); large && a.Overcommitted(0) {
-		c.spawn(func() {
-			_ = whenCommitted(context.Background(), a, a.Processors.Lock) // only the context could fail
-			defer a.Processors.Unlock()
-			c.srv.Registry.Detach(now, cl, c, true)
-		})
-		return
-	}
-	if !many {
+	if !many && !waits {
 		c.srv.Registry.Detach(now, cl, c, withWill)
 		return
 	}
 	if !withWill {
 		c.srv.Registry.DiscardWill(cl, c)
 	}
-	c.spawn(func() { c.withProcessor(true, func() { c.srv.Registry.Detach(now, cl, c, withWill) }) })
+	if !waits {
+		c.spawn(func() { c.withProcessor(true, func() { c.srv.Registry.Detach(now, cl, c, withWill) }) })
+		return
+	}
+	c.spawn(func() {
+		_ = whenCommitted(context.Background(), a, a.Processors.Lock) // only the context could fail
+		defer a.Processors.Unlock()
+		c.srv.Registry.Detach(now, cl, c, withWill)
+	})
 }

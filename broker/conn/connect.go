@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook/trace"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
@@ -104,6 +105,9 @@ func (c *Conn) refuse(now time.Time, v hook.Verdict) {
 	defer c.unlock(cl)
 	if !c.ended {
 		c.refuseLocked(now, v)
+	}
+	if cl == nil && c.info.Grants() != nil { // the socket may linger for seconds, and nothing counts its memory then
+		c.info.SetGrants(new(acl.Grants))
 	}
 }
 
@@ -338,7 +342,12 @@ func (in *reader) authStep(now time.Time, method string, data []byte, again, con
 	x.ClientID += "\x00" + method // keeps these steps apart from the client's password
 	x.Continued = continued
 	login := in.conn.srv.BeginLogin(now, x)
-	in.afterBackoff(now, login, in.chain.BlocksRegister(), func(now time.Time) { in.callOnAuth(now, a, login) })
+	check := func(now time.Time) { in.callOnAuth(now, a, login) }
+	if account := in.conn.account(); again && account != nil && len(data) > smallConnect { // it may have many rules to store
+		in.afterBackoff(now, login, true, func(time.Time) { in.conn.reauthenticateInTurn(account, check) })
+		return
+	}
+	in.afterBackoff(now, login, in.chain.BlocksRegister(), check)
 }
 
 func (in *reader) callOnAuth(now time.Time, a *hook.Auth, login LoginAttempt) {

@@ -154,19 +154,14 @@ func (in *reader) accept(now time.Time, on executor, pub *publication, input []b
 // acceptInTurn is accept for the worker of a tenant's client, and returns false for other clients. Thousands of workers may end their wait
 // together. So each checks, routes and submits its message with one of the tenant's processors, as Receive does.
 func (in *reader) acceptInTurn(pub *publication, byTopic bool) bool {
-	a := in.conn.account()
-	if a == nil {
+	if in.conn.account() == nil {
 		return false
 	}
-	a.Processors.Lock()
-	if a.Overcommitted(0) {
-		a.Processors.Unlock()
-		_ = whenCommitted(context.Background(), a, a.Processors.Lock) // only the context could fail
-	}
-	defer a.Processors.Unlock()
-	now := time.Now()
-	in.accept(now, eventLoop, pub, nil, byTopic)
-	in.endBatch(now, nil)
+	in.conn.inCommitTurn(worker, func() {
+		now := time.Now()
+		in.accept(now, eventLoop, pub, nil, byTopic)
+		in.endBatch(now, nil)
+	})
 	return true
 }
 

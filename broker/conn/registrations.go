@@ -50,8 +50,12 @@ func (a *attachment) coordinateInTurn(time.Time) {
 func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 	c, began := a.conn, time.Now()
 	size, stored := connectBytes(a.connect)
+	grants := c.info.Grants().Bytes()
+	if w := a.reg.Will; w != nil && w.Message.Permit != nil {
+		grants += len(w.Message.Permit.Grants)
+	}
 	memory := c.srv.registrations.Hold(registry.Payer(c.info))
-	if memory.Admit(int64(registrationBytes+2*size+c.info.Grants().Bytes())) != nil { // the input buffer has the packet too
+	if memory.Admit(int64(registrationBytes+2*size+grants)) != nil { // the input buffer has the packet too
 		account.ConnectionsRefused.Add(1)
 		c.refuse(began, hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage,
 			Reason: "too many clients of the tenant or its user are connecting at once (see ledger show pool=registrations); the client can retry"})
@@ -61,11 +65,8 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 	c.listener.logins.leave(c)
 	gaveUp := func() bool { return time.Since(began) > registrationTurn && c.gone() } // some clients never wait for CONNACK
 	releaseLarge := func() {}
-	if stored > smallConnect {
-		releaseLarge, _ = c.srv.largeConnects.Take(context.Background(), c.info.Key.Mountpoint, largeConnects) // only the context could fail
-		for account.Overcommitted(0) && !gaveUp() {
-			time.Sleep(rand.N(commitPause) + time.Millisecond)
-		}
+	if stored > smallConnect || grants > registry.LargeGrants {
+		releaseLarge, _ = c.awaitLargeTurn(context.Background(), account, gaveUp) // only the context could fail
 	}
 	account.Registering.Lock()
 	release := sync.OnceFunc(func() {
@@ -88,4 +89,28 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 		return false
 	}
 	return true
+}
+
+// awaitLargeTurn waits until the client is one of largeConnects, and then until its tenant's commits have room or it gives up. The
+// caller must call release, unless it gets the error of ctx.
+func (c *Conn) awaitLargeTurn(ctx context.Context, account *tenancy.Account, gaveUp func() bool) (release func(), err error) {
+	release, err = c.srv.largeConnects.Take(ctx, c.info.Key.Mountpoint, largeConnects)
+	for err == nil && account.Overcommitted(0) && !gaveUp() {
+		time.Sleep(rand.N(commitPause) + time.Millisecond)
+	}
+	return release, err
+}
+
+// reauthenticateInTurn calls check in the turn of a large CONNECT, unless the connection ends first.
+func (c *Conn) reauthenticateInTurn(account *tenancy.Account, check func(now time.Time)) {
+	release, err := c.awaitLargeTurn(c.info.WaitContext(context.Background()), account, c.info.Ended)
+	if err != nil {
+		return
+	}
+	release = sync.OnceFunc(release)
+	defer release()
+	defer time.AfterFunc(registrationTurn, release).Stop()
+	if !c.info.Ended() {
+		check(time.Now())
+	}
 }

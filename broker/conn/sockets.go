@@ -36,15 +36,12 @@ func (c *Conn) limitSocket() {
 	})
 }
 
-// maxLingeringGrants is the memory of the token rules that a connection may keep after its end, in bytes.
-const maxLingeringGrants = 8 << 10
-
 // skipLinger keeps a TLS or WebSocket connection that is being closed from waiting for its client, if the tenant is overdrawn. A takeover
 // needs no room, so the replaced connections would add up. While memory is short it does the same for any connection with many
 // token rules, which are no longer charged. Called with the lock held.
 func (c *Conn) skipLinger() {
 	if (c.listener.TLS || c.listener.WebSocket) && c.login >= admitted && c.srv.Registry.Overdrawn(c.info.Key.Mountpoint) ||
-		c.srv.Pressure.Level() >= pressure.High && c.info.Grants().Bytes() > maxLingeringGrants {
+		c.srv.Pressure.Level() >= pressure.High && c.info.Grants().Bytes() > registry.LargeGrants {
 		c.control(socket.Shutdown)
 	}
 }

@@ -129,7 +129,7 @@ func (in *reader) authorizeSubscribe(now time.Time, on executor, slot session.Sl
 	}
 	var set changeSet
 	var granted []hook.Topic
-	in.conn.withProcessor(on == worker, func() { set, granted = in.addSubscriptions(asked, q.Topics, codes, byPlugin, feeds, epoch) })
+	in.conn.inCommitTurn(on, func() { set, granted = in.addSubscriptions(asked, q.Topics, codes, byPlugin, feeds, epoch) })
 	feeds.closeUnused()
 	in.replies = append(in.replies, reply{slot: slot, kind: session.WantSubscribe, subs: codes, user: user,
 		reason: reason, jobs: set.jobs, feedings: set.feedings, made: set.made, stored: len(set.made) > 0})

@@ -138,7 +138,10 @@ func pacesCopy(chain *hook.Chain, m *mqtt.Message) bool {
 // awaitCopy waits until on_deliver may copy a message. It returns false if the client has left.
 func (s *Server) awaitCopy(ctx context.Context, d *hook.Deliver) bool {
 	_, limit := s.Pressure.Memory()
-	return limit <= 0 || s.Tenants.Pacer(d.Message.Mountpoint).AwaitCopy(d.Client.WaitContext(ctx), d.Message.Size(), limit) == nil
+	if limit <= 0 || len(s.Tenants.All()) == 0 && !s.Pressure.HalfUsed() {
+		return true
+	}
+	return s.Tenants.Pacer(d.Message.Mountpoint).AwaitCopy(d.Client.WaitContext(ctx), d.Message.Size(), limit) == nil
 }
 
 // inputCharge is what a connection has added to the ParkedInput of an account.
@@ -185,6 +188,20 @@ func (c *Conn) withProcessor(costly bool, work func()) {
 	}
 	if a := c.account(); a != nil {
 		a.Processors.Lock()
+		defer a.Processors.Unlock()
+	}
+	work()
+}
+
+// inCommitTurn is withProcessor for work that stores something. Thousands of workers may have passed awaitsTenant together, so a
+// worker waits for the tenant's commits again.
+func (c *Conn) inCommitTurn(on executor, work func()) {
+	if a := c.account(); a != nil && on == worker {
+		a.Processors.Lock()
+		if a.Overcommitted(0) {
+			a.Processors.Unlock()
+			_ = whenCommitted(context.Background(), a, a.Processors.Lock) // only the context could fail
+		}
 		defer a.Processors.Unlock()
 	}
 	work()
@@ -238,11 +255,11 @@ func (c *Conn) awaitsTenant(now time.Time, first byte) bool {
 		return false
 	}
 	t := packet.Type(first >> 4)
-	commits := t == packet.TypePublish || t == packet.TypeSubscribe || t == packet.TypeUnsubscribe
+	commits := t == packet.TypePublish || t == packet.TypeSubscribe || t == packet.TypeUnsubscribe || t == packet.TypeAuth
 	// Acknowledgements are stored too, and the next message may be refused and stored for another member.
 	acks := t == packet.TypePuback || t == packet.TypePubrec || t == packet.TypePubrel || t == packet.TypePubcomp
 	waits := commits && a.Overcommitted(0) || acks && a.FarBehind()
-	if !waits && (commits || t == packet.TypeAuth) && c.srv.overworked(a) && c.reservation() == nil {
+	if !waits && commits && c.srv.overworked(a) && c.reservation() == nil {
 		waits, pause = true, workPause
 	}
 	if !waits || !c.accepted() {

@@ -363,12 +363,14 @@ func TestRedeem_ReleasesThePermit(t *testing.T) {
 type recordCounter struct {
 	store.Store
 	records atomic.Int32
+	last    atomic.Pointer[store.Session]
 }
 
 func (s *recordCounter) Commit(b *store.Batch, done func(error)) {
 	for _, op := range b.Ops {
 		if op.Kind == store.PutSession {
 			s.records.Add(1)
+			s.last.Store(op.Session)
 		}
 	}
 	s.Store.Commit(b, done)
@@ -399,6 +401,29 @@ func TestTenant_RefusedFiltersShareOneRecord(t *testing.T) {
 		c.Subscribe(1, filters...)
 		if n := st.records.Load(); n != 1 {
 			t.Errorf("the session was stored %d times", n)
+		}
+	})
+}
+
+// TestTenant_UnsubscribeStoresFewRecords: the record, which may be large, lists the ended subscriptions that still have messages.
+func TestTenant_UnsubscribeStoresFewRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st := &recordCounter{Store: memstore.New()}
+		b := withTenant(t, brokertest.Options{Store: st})
+		c, _ := b.Connect(packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60})
+		var filters []string
+		for i := range 10 {
+			filters = append(filters, strings.Repeat("a/", i)+"#")
+		}
+		c.Subscribe(1, filters...)
+		publisher, _ := b.Connect(packet.Connect{ClientID: "p"})
+		publisher.Send(&packet.Publish{Topic: strings.Repeat("a/", 9) + "t", QoS: 1, PacketID: 1})
+		brokertest.Next[*packet.Publish](c)
+		st.records.Store(0)
+		c.Send(&packet.Unsubscribe{PacketID: 2, Filters: filters})
+		brokertest.Next[*packet.Unsuback](c)
+		if n, last := st.records.Load(), st.last.Load().Username; n != 3 || !strings.Contains(last, filters[9]) || strings.Contains(last, "overflow") {
+			t.Errorf("the session was stored %d times, at last with %q", n, last)
 		}
 	})
 }

@@ -62,13 +62,24 @@ func (in *reader) removeSubscriptions(now time.Time, on executor, slot session.S
 			verdicts[i] = code
 		}
 	})
+	var set changeSet
+	attached := false
+	in.conn.inCommitTurn(on, func() { attached = in.removeFilters(filters, verdicts, codes, &set) })
+	if attached {
+		in.replies = append(in.replies, reply{slot: slot, kind: kind, subs: codes, made: set.made, stored: len(set.made) > 0})
+		in.finishRemoval(now, &set)
+	}
+}
+
+// removeFilters removes the subscriptions whose verdicts permit that, and sets codes for the others. It returns false if the
+// connection has no session any more.
+func (in *reader) removeFilters(filters []string, verdicts, codes []mqtt.ReasonCode, set *changeSet) bool {
 	cl := in.conn.lock()
+	defer in.conn.unlock(cl)
 	if cl == nil || !cl.Attached(in.conn) {
 		in.conn.countFailed(packet.TypeUnsubscribe)
-		in.conn.unlock(cl)
-		return
+		return false
 	}
-	var set changeSet
 	for i, f := range filters {
 		if i%filterChunk == filterChunk-1 && !in.yieldLock(cl) {
 			break
@@ -79,15 +90,12 @@ func (in *reader) removeSubscriptions(now time.Time, on executor, slot session.S
 			}
 			continue
 		}
-		if !in.removeSubscription(cl, f, false, &set) && i < len(codes) {
+		if !in.removeSubscription(cl, f, false, set) && i < len(codes) {
 			codes[i] = session.Missing(f)
 		}
 	}
-	in.endRemovals(cl, &set)
-	in.conn.unlock(cl)
-	in.replies = append(in.replies, reply{slot: slot, kind: kind, subs: codes, made: set.made,
-		stored: len(set.made) > 0})
-	in.finishRemoval(now, &set)
+	in.endRemovals(cl, set)
+	return true
 }
 
 // changeSet is what a SUBSCRIBE or UNSUBSCRIBE changes.
@@ -100,7 +108,7 @@ type changeSet struct {
 	groups   []mqtt.Share   // their share groups
 	session  *session.State // that has left them
 	unsent   []mqtt.Queued  // see endRemovals
-	unstored bool           // see registry.Client.NoteEndedInSeries
+	ended    registry.EndSeries
 }
 
 // removeSubscription ends the subscription to a filter as the client sent it, and reports whether there was
@@ -116,7 +124,7 @@ func (in *reader) removeSubscription(cl *registry.Client, sent string, revoked b
 		set.made = append(set.made, in.conn.beginChange(st, sent))
 	}
 	st.Unsubscribed(sent)
-	set.unstored = cl.NoteEndedInSeries(time.Now(), sent, sub, revoked) || set.unstored
+	cl.NoteEndedInSeries(time.Now(), sent, sub, revoked, &set.ended)
 	in.conn.SyncFilter(cl)
 	in.conn.SyncFeed(sent)
 	cl.Account()
@@ -134,9 +142,7 @@ func (in *reader) removeSubscription(cl *registry.Client, sent string, revoked b
 // endRemovals stores the session's record if that is due, and removes the unsent messages of all share groups that the session has left,
 // in one pass over its queue. Called with the lock held.
 func (in *reader) endRemovals(cl *registry.Client, set *changeSet) {
-	if set.unstored {
-		cl.StoreRecord()
-	}
+	cl.FinishSeries(&set.ended)
 	if len(set.groups) > 0 && cl.Session() == set.session {
 		set.unsent = cl.Removing(set.session.UnsentOf(set.groups, &in.batch.Store), &in.batch.Store)
 	}

@@ -270,6 +270,7 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 	}
 	var batch store.Batch
 	var moved []mqtt.Queued
+	c.AwaitRewrite()
 	c.Lock()
 	st := c.Session()
 	if st == nil || refusedTo != nil && !sameRights(st, refusedTo) {
@@ -528,11 +529,14 @@ func (b *Broker) revoke(ctx context.Context, c *registry.Client, info *registry.
 			b.recordRevocation(client, "publish", asked.Topic, "will removed", v)
 			c.RefuseWill(w)
 		} else if p := w.Message.Permit; v.Decision == hook.OK && p != nil {
+			endTurn := b.reauthorizationTurn(key)
+			c.AwaitRewrite()
 			renewed := *p
 			renewed.ByRules, renewed.Grants = v.ByRules, info.Grants.Encode()
 			if renewed != *p {
 				c.RegrantWill(w, &renewed)
 			}
+			endTurn()
 		}
 	}
 	changed, _, err := b.reauthorize(ctx, info.Username, key, x.Subscription)

@@ -112,6 +112,15 @@ func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, rev
 	return true
 }
 
+// WithUnknownEnded calls store, whose record then says that the session may have messages of further ended subscriptions.
+func (s *State) WithUnknownEnded(store func()) {
+	l := ensure(&s.ended)
+	overflow, shared := l.Overflow, l.Shared
+	l.Overflow, l.Shared = true, true
+	store()
+	l.Overflow, l.Shared = overflow, shared
+}
+
 // LeftGroup reports whether the session may have messages of a share group that it has left.
 func (s *State) LeftGroup() bool { return s.ended != nil && s.ended.Shared }
 

@@ -16,8 +16,8 @@ var ErrReplicatedMemory = errors.New("the tenant has reached its share of the me
 const (
 	// replicatedShare is the divisor of the limit of TenantMemory for that of ReplicatedMemory.
 	replicatedShare = 3
-	// brokerBytes is about the memory of the program and its store, without any client.
-	brokerBytes = 96 << 20
+	// brokerBytes is about the memory of the program and its store, and of the single large packets and requests that always pass.
+	brokerBytes = 128 << 20
 	// A tenant that has reached its share of TenantMemory can still make small reservations in a pool of which it has
 	// little, for example for the commands that delete its data. These are the divisors of the limit for both.
 	smallReservation = 32

@@ -24,7 +24,7 @@ type file struct {
 	data      []byte
 }
 
-// servedFiles returns the files by path. They are copied to the heap, so that waits for the first request.
+// servedFiles returns the files by path. It copies them to the heap, which a broker without visitors is spared.
 var servedFiles = sync.OnceValue(func() map[string]*file {
 	served := map[string]*file{}
 	entries, _ := fs.ReadDir(files, "assets") // reading embedded files cannot fail

@@ -17,6 +17,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/users"
@@ -179,6 +180,7 @@ func TestRules_CostIsBounded(t *testing.T) {
 	for _, topics := range []string{strings.Repeat(a, 1800), strings.Repeat(a+`","`, 900) + a} {
 		explains(t, b, valid(`"client_attrs":{"a":"`+strings.Repeat("x", 16000)+`"},"acl":{"pub":["`+topics+`"]}`), "refused", "expands to more than")
 	}
+	explains(t, b, valid(`"client_attrs":{"a":"`+strings.Repeat("<", 1000)+`"},"acl":{"pub":["`+strings.Repeat(a+`","`, 30)+a+`"]}`), "refused", "when they are stored")
 	for _, class := range []string{`\\pL`, `B-\\x{1e900}`, "B-\U0001e900"} {
 		explains(t, b, valid(`"acl":[{"permission":"allow","action":"all","topic":"a","clientid_re":"(?i)[`+strings.Repeat(class, 500)+`]"}]`), "refused", "too large")
 	}
@@ -298,4 +300,15 @@ func endsWithTheConnection(t *testing.T, mountpoint string) {
 			t.Errorf("got %+v", v)
 		}
 	})
+}
+
+// TestMountpoint_OfAnotherTenant: a token cannot use the connections of another tenant's listener, even if that lists the plugin.
+func TestMountpoint_OfAnotherTenant(t *testing.T) {
+	for _, listed := range [][]string{nil, {"listener.tcp.default.auth_plugins=jwt"}} {
+		b := start(t, append(listed, "jwt.a.secret="+secret, "jwt.a.mountpoint=${tenant}", "listener.tcp.default.mountpoint=beta")...)
+		explains(t, b, valid(`"tenant":"acme"`)+" --listener=tcp.default", "valid token")
+		b.Tenants.Update(map[string]*tenancy.Limits{"beta": new(tenancy.NoLimits())})
+		explains(t, b, valid(`"tenant":"beta"`)+" --listener=tcp.default", "valid token")
+		explains(t, b, valid(`"tenant":"acme"`)+" --listener=tcp.default", "refused", "belongs to the tenant")
+	}
 }

@@ -38,10 +38,18 @@ func (p *provider) grants(s *subject) (*acl.Grants, *refusal) {
 	if denyRest {
 		rules = append(rules, acl.Rule{Filter: "#", Read: true, Write: true, Deny: true})
 	}
-	g.Rules = slices.Clone(rules) // without spare capacity: a session keeps them
+	g.Rules = slices.Clone(rules)                               // without spare capacity: a session keeps them
+	if 6*g.Bytes() > maxStored && len(g.Encode()) > maxStored { // JSON needs up to six bytes for one
+		return nil, p.refuse("", errStored)
+	}
 	g.Compile()
 	return g, nil
 }
+
+// maxStored limits acl.Grants.Encode, in bytes. That is written with each change of a persistent session, will and delayed message.
+const maxStored = 128 << 10
+
+var errStored = fmt.Errorf("the roles and rules of the token need more than %d bytes when they are stored; move the rules to a role", maxStored)
 
 var errManyRules = fmt.Errorf("more than %d rules", maxRules)
 

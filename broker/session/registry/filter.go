@@ -47,14 +47,52 @@ func (c *Client) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, re
 	}
 }
 
-// NoteEndedInSeries is NoteEnded for one of many subscriptions. If the session has no message of it, it may return true instead of
-// storing the record. The caller then calls StoreRecord after the last one.
-func (c *Client) NoteEndedInSeries(now time.Time, sent string, sub mqtt.Subscription, revoked bool) (unstored bool) {
-	if revoked && !c.st.MayHold(sub) {
-		return c.st.NoteEnded(now, sent, sub, revoked)
+// EndSeries is the state of NoteEndedInSeries. The zero value begins a series.
+type EndSeries struct {
+	stored   bool   // the record was stored for one subscription
+	unstored bool   // the stored record is not exact
+	open     uint32 // number of the record that allows for further subscriptions; 0 = none
+}
+
+// NoteEndedInSeries is NoteEnded for one of many subscriptions. The record may be large, so it is not stored for each: the second time,
+// it says that further ones may have ended. The caller calls FinishSeries after the last one.
+func (c *Client) NoteEndedInSeries(now time.Time, sent string, sub mqtt.Subscription, revoked bool, x *EndSeries) {
+	switch {
+	case !c.st.NoteEnded(now, sent, sub, revoked):
+	case revoked && !c.st.MayHold(sub):
+		x.unstored = true
+	case !x.stored:
+		x.stored = true
+		c.StoreRecord()
+	case x.open == 0 || x.open != c.st.LastPut():
+		c.st.WithUnknownEnded(c.StoreRecord)
+		x.open, x.unstored = c.st.LastPut(), true
 	}
-	c.NoteEnded(now, sent, sub, revoked)
-	return false
+}
+
+// FinishSeries stores the exact record. Called with the lock held.
+func (c *Client) FinishSeries(x *EndSeries) {
+	if x.unstored {
+		c.StoreRecord()
+	}
+}
+
+// maxRewriteWait bounds AwaitRewrite, because a review of all sessions serves other tenants too.
+const maxRewriteWait = time.Second
+
+// AwaitRewrite is called before a large record or will is stored again by one of a few goroutines. It waits for room in the tenant's commits.
+// Called without any lock.
+func (c *Client) AwaitRewrite() {
+	a := c.reg.Tenants.Of(c.key.Mountpoint)
+	if !a.Overcommitted(0) {
+		return
+	}
+	c.Lock()
+	large := !c.dead && c.DetachStoresMuch(true)
+	c.Unlock()
+	for end := time.Now().Add(maxRewriteWait); large && a.Overcommitted(0) && time.Now().Before(end); {
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 // Refused gives messages of share groups that the client may not receive to other members, see session.Drop.ForOtherMember.

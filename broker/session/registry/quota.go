@@ -60,8 +60,13 @@ func certBytes(c *hook.Client) int64 {
 	return int64(c.Through().CertBytes)
 }
 
-// HasLargeWill reports whether the client has a will of more than 1 kB. The caller holds the lock.
-func (c *Client) HasLargeWill() bool { return willBytes(c.will) > smallMessage }
+// LargeGrants is the acl.Grants.Bytes above which storing a tenant's session waits for the tenant's commits.
+const LargeGrants = 8 << 10
+
+// DetachStoresMuch reports whether the end of the connection stores a will of more than 1 kB, or LargeGrants. The caller holds the lock.
+func (c *Client) DetachStoresMuch(withWill bool) bool {
+	return withWill && willBytes(c.will) > smallMessage || c.st.Persistent() && c.st.Grants.Bytes() > LargeGrants
+}
 
 // willBytes returns the memory of a will, which may be nil.
 func willBytes(w *mqtt.Will) int64 {

@@ -142,7 +142,10 @@ func (r *Registry) runDue() {
 		c := heap.Pop(&t.heap).(*timer).client
 		t.mu.Unlock()
 		if a := r.Tenants.Of(c.key.Mountpoint); a != nil {
-			a.Timers.Go(func() { r.due(time.Now(), c) })
+			a.Timers.Go(func() {
+				c.AwaitRewrite()
+				r.due(time.Now(), c)
+			})
 		} else {
 			r.due(now, c)
 		}

@@ -259,12 +259,12 @@ var resources = []resource{
 	}, set: []string{"script.kv_max_memory=1MB"}},
 	{name: "token grants", exhaust: func(x *tenant) bool {
 		var filters []string
-		for i := range 480 {
+		for i := range 240 {
 			filters = append(filters, fmt.Sprint(i, "/${username}"))
 		}
 		token := signedToken(map[string]any{"sub": strings.Repeat("u", 480), "aud": "mqtt", "exp": time.Now().Unix() + 600, "acl": map[string]any{"sub": filters}})
 		login := func(int) error { _, err := x.connect(packet.Connect{Password: token}); return err }
-		return login(0) == nil && refused(450, login)
+		return login(0) == nil && refused(900, login)
 	}, set: []string{"plugins.jwt=on", "jwt.p.secret=" + tokenSecret, "jwt.p.audience=mqtt", "jwt.p.mountpoint=acme"}},
 	{name: "topic samples", exhaust: func(x *tenant) bool {
 		c := x.client()
@@ -395,6 +395,39 @@ func deadSink(filter string) []string {
 	return []string{"sink.s.topic=" + filter, "sink.s.mountpoint=acme", "sink.s.url=http://127.0.0.1:1/"}
 }
 
+// refusingBroker returns the address of a broker for one bridge. It leaves the first message unacknowledged, and refuses the others with a long reason.
+func refusingBroker(t *testing.T) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	go func() {
+		nc, err := l.Accept()
+		if err != nil {
+			return
+		}
+		defer nc.Close()
+		c, reason := client.New(nc, mqtt.V5), strings.Repeat("r", 65_000)
+		c.Timeout = time.Minute
+		for first := true; err == nil; {
+			var p packet.Packet
+			switch p, err = c.Receive(); p := p.(type) {
+			case *packet.Connect:
+				err = c.Send(&packet.Connack{})
+			case *packet.Subscribe:
+				err = c.Send(&packet.Suback{PacketID: p.PacketID, Codes: make([]mqtt.ReasonCode, len(p.Topics))})
+			case *packet.Publish:
+				if !first {
+					err = c.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID, Code: mqtt.NotAuthorized, ReasonString: reason}})
+				}
+				first = false
+			}
+		}
+	}()
+	return l.Addr().String()
+}
+
 // floods need thousands of connections or much time.
 var floods = []resource{
 	{name: "last message of each backlog", exhaust: func(x *tenant) bool {
@@ -424,6 +457,36 @@ var floods = []resource{
 		}
 		return x.dropped()
 	}, set: []string{"sink.s.topic=out", "sink.s.mountpoint=acme", "source.k.topic=in", "source.k.mountpoint=acme"}},
+	{name: "escaped rows of sinks", start: func(t *testing.T) (set []string) {
+		endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }))
+		t.Cleanup(endpoint.Close)
+		for i := range 4 {
+			for _, s := range []string{"url=" + endpoint.URL, "topic=t", "mountpoint=acme", "rows=payload.rows", "field.text=payload.text"} {
+				set = append(set, fmt.Sprintf("sink.s%d.%s", i, s))
+			}
+		}
+		return set
+	}, exhaust: func(x *tenant) bool {
+		c := x.client()
+		for _, rows := range slices.Repeat([]int{190, 30}, 20) {
+			payload, _ := json.Marshal(map[string]any{"text": strings.Repeat("\x01", 20_000), "rows": make([]int, rows)})
+			x.check(c.publish("t", payload, false))
+		}
+		return timetest.Until(time.Minute, func() bool { return x.counted("sink_sent") >= 4*20 })
+	}},
+	{name: "bridges to a broker that refuses", start: func(t *testing.T) (set []string) {
+		for i := range 4 {
+			for _, s := range []string{"=" + refusingBroker(t), ".mountpoint=acme", ".mqtt_version=5", fmt.Sprintf(".topic.1=t/%d out 1", i/2)} {
+				set = append(set, fmt.Sprint("bridge.tcp.b", i, s))
+			}
+		}
+		return set
+	}, exhaust: func(x *tenant) bool {
+		c := x.client()
+		return refused(1000, func(i int) error { return c.publish(fmt.Sprint("r/", i), noise[:largePayload], true) }) &&
+			!refused(100, func(int) error { return c.publish("t/0", noise[:largePayload], false) }) &&
+			!refused(3000, func(int) error { return c.publish("t/1", nil, false) })
+	}},
 	{name: "socket buffers", exhaust: func(x *tenant) bool {
 		for range 1500 {
 			x.check(x.client().subscribe("t"))
@@ -813,14 +876,14 @@ var floods = []resource{
 	}},
 	{name: "token rules of refused clients", outside: true, exhaust: func(x *tenant) bool {
 		var rules []string
-		for i := range 250 {
+		for i := range 120 {
 			rules = append(rules, fmt.Sprint(i, "/${client_attrs.a}"))
 		}
 		token := signedToken(map[string]any{"sub": "u", "exp": time.Now().Add(time.Hour).Unix(), "acl": map[string]any{"all": rules},
 			"client_attrs": map[string]any{"a": strings.Repeat("a", 1000)}})
 		_, err := x.connect(packet.Connect{Password: token})
 		x.check(err)
-		for range 1000 { // none of them closes its side
+		for range 2000 { // none of them closes its side
 			_, err = x.connect(packet.Connect{Password: token})
 		}
 		return err != nil
