@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"net/netip"
@@ -148,8 +149,8 @@ type disconnect struct {
 	detail string
 	times  int // of this client, while it has been in the log
 
-	tenant   string        // "" = none
-	inTenant *list.Element // in disconnectLog.byTenant
+	tenant string // "" = none
+	number uint64 // increases with each disconnect
 }
 
 // Limits of the disconnectLog.
@@ -163,8 +164,8 @@ const (
 type disconnectLog struct {
 	mu       sync.Mutex
 	byClient map[mqtt.SessionKey]*list.Element
-	order    list.List             // of *disconnect, the newest first
-	byTenant map[string]*list.List // of the elements of order, likewise; none is empty
+	byTenant map[string]*list.List // of *disconnect, the newest first
+	added    uint64
 }
 
 // shortened returns a copy of at most maxDisconnectText bytes of s. s itself may be a part of a large packet.
@@ -182,45 +183,68 @@ func (l *disconnectLog) add(d disconnect) {
 	if l.byClient == nil {
 		l.byClient, l.byTenant = map[mqtt.SessionKey]*list.Element{}, map[string]*list.List{}
 	}
-	if e := l.byClient[d.key]; e != nil {
-		d.times += e.Value.(*disconnect).times
-		l.removeLocked(e)
-	} else if l.order.Len() == maxDisconnects { // the tenant with the most loses its oldest entry
-		var longest *list.List
-		for _, own := range l.byTenant {
-			if longest == nil || own.Len() > longest.Len() {
-				longest = own
-			}
-		}
-		l.removeLocked(longest.Back().Value.(*list.Element))
+	own := l.byTenant[d.tenant]
+	if own == nil {
+		own = list.New()
+		l.byTenant[d.tenant] = own
 	}
-	if l.byTenant[d.tenant] == nil {
-		l.byTenant[d.tenant] = list.New()
+	replaced := l.byClient[d.key]
+	if replaced != nil {
+		d.times += replaced.Value.(*disconnect).times
+	} else if len(l.byClient) == maxDisconnects {
+		replaced = l.longestLocked(own).Back()
 	}
-	e := l.order.PushFront(&d)
-	l.byClient[d.key], d.inTenant = e, l.byTenant[d.tenant].PushFront(e)
+	e := l.frontLocked(own, d.tenant, replaced)
+	l.added++
+	d.number = l.added
+	*e.Value.(*disconnect), l.byClient[d.key] = d, e
 }
 
-func (l *disconnectLog) removeLocked(e *list.Element) {
-	d := l.order.Remove(e).(*disconnect)
-	own := l.byTenant[d.tenant]
-	delete(l.byClient, d.key)
-	own.Remove(d.inTenant)
-	if own.Len() == 0 {
-		delete(l.byTenant, d.tenant)
+// longestLocked returns the list of the tenant with the most entries. It tries one first.
+func (l *disconnectLog) longestLocked(longest *list.List) *list.List {
+	if longest.Len() > maxDisconnects/2 {
+		return longest
 	}
+	for _, other := range l.byTenant {
+		if other.Len() > longest.Len() {
+			longest = other
+		}
+	}
+	return longest
+}
+
+// frontLocked returns an element at the front of a tenant's list. It removes the entry of replaced, which may be nil, and reuses its memory.
+func (l *disconnectLog) frontLocked(own *list.List, tenant string, replaced *list.Element) *list.Element {
+	if replaced == nil {
+		return own.PushFront(new(disconnect))
+	}
+	old := replaced.Value.(*disconnect)
+	delete(l.byClient, old.key)
+	if old.tenant == tenant {
+		own.MoveToFront(replaced)
+		return replaced
+	}
+	other := l.byTenant[old.tenant]
+	other.Remove(replaced)
+	if other.Len() == 0 {
+		delete(l.byTenant, old.tenant)
+	}
+	return own.PushFront(old)
 }
 
 // newest returns up to limit disconnects that are selected, the newest first.
 func (l *disconnectLog) newest(limit int, selects func(mqtt.SessionKey) bool) (found []disconnect) {
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	for e := l.order.Front(); e != nil && len(found) < limit; e = e.Next() {
-		if d := e.Value.(*disconnect); selects(d.key) {
-			found = append(found, *d)
+	for _, own := range l.byTenant {
+		for e, before := own.Front(), len(found); e != nil && len(found)-before < limit; e = e.Next() {
+			if d := e.Value.(*disconnect); selects(d.key) {
+				found = append(found, *d)
+			}
 		}
 	}
-	return found
+	l.mu.Unlock()
+	slices.SortFunc(found, func(a, b disconnect) int { return cmp.Compare(b.number, a.number) })
+	return found[:min(len(found), limit)]
 }
 
 // historyCommand returns the command session history.
