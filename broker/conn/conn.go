@@ -325,7 +325,7 @@ func (c *Conn) detach(now time.Time, withWill bool) {
 	cl.Lock()
 	many := cl.Attached(c) && cl.Session().SubscriptionCount() > filterChunk
 	a := c.account()
-	waits := a.Overcommitted(0) && cl.Attached(c) && cl.DetachStoresMuch(withWill)
+	waits := a.Overcommitted(0) && cl.Attached(c) && cl.HasLargeRecords(withWill)
 	cl.Unlock()
 	if !many && !waits {
 		c.srv.Registry.Detach(now, cl, c, withWill)

@@ -343,7 +343,7 @@ func (in *reader) authStep(now time.Time, method string, data []byte, again, con
 	x.Continued = continued
 	login := in.conn.srv.BeginLogin(now, x)
 	check := func(now time.Time) { in.callOnAuth(now, a, login) }
-	if account := in.conn.account(); again && account != nil && len(data) > smallConnect { // it may have many rules to store
+	if account := in.conn.account(); again && account != nil && (len(data) > smallConnect || in.conn.hasLargeRecords()) { // new rules are stored with the session and the will
 		in.afterBackoff(now, login, true, func(time.Time) { in.conn.reauthenticateInTurn(account, check) })
 		return
 	}

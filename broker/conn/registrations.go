@@ -114,3 +114,10 @@ func (c *Conn) reauthenticateInTurn(account *tenancy.Account, check func(now tim
 		check(time.Now())
 	}
 }
+
+// hasLargeRecords reports whether the client has a large will, or a session with many token rules. Called without the lock.
+func (c *Conn) hasLargeRecords() bool {
+	cl := c.lock()
+	defer c.unlock(cl)
+	return cl != nil && cl.Attached(c) && cl.HasLargeRecords(true)
+}

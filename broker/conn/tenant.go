@@ -403,6 +403,9 @@ func (s *Server) refuseNames(c *hook.Client) *hook.Verdict {
 var longRetainedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
 	Reason: fmt.Sprintf("the topic of a tenant's retained message may have %d bytes", registry.MaxTenantKey)}
 
+var longWillTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
+	Reason: fmt.Sprintf("the topic of a tenant's will may have %d bytes", registry.MaxTenantKey)}
+
 // maxClusterRetained limits the payload and properties of a tenant's retained message in a cluster, in bytes. Every node commits it as
 // one entry of its replicated log, and the commits of all tenants wait behind that.
 const maxClusterRetained = 1 << 20

@@ -415,11 +415,26 @@ func (b *Broker) Reauthorize(username string, key mqtt.SessionKey) {
 
 // grantsChanged authorizes the subscriptions and the will of a client again.
 func (b *Broker) grantsChanged(key mqtt.SessionKey) {
+	c := b.Registry.Get(key)
+	if c == nil {
+		return
+	}
+	submitted := func(error) {}
+	if info, _ := c.Info(false); info.Will != nil {
+		if a := b.Tenants.Of(key.Mountpoint); a != nil { // charged now, so that the next AUTH waits
+			bytes := int64(info.Will.Message.Size() + info.Grants.Bytes())
+			a.Surcharge.Add(bytes)
+			submitted = a.UntilCommitted(bytes)
+		}
+	}
 	b.background.Go(func() {
-		if c := b.Registry.Get(key); c != nil {
-			if info, ok := c.Info(false); ok {
-				b.revoke(context.Background(), c, &info, allPermissions{})
-			}
+		info, ok := c.Info(false)
+		if ok {
+			b.reauthorizeWill(context.Background(), c, &info, allPermissions{})
+		}
+		submitted(nil)
+		if ok {
+			b.revoke(context.Background(), c, &info, allPermissions{})
 		}
 	})
 }
@@ -486,6 +501,7 @@ func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, sub
 		slots <- struct{}{}
 		work.Go(func() {
 			defer func() { <-slots }()
+			b.reauthorizeWill(ctx, c, &info, x)
 			if k := b.revoke(ctx, c, &info, x); k > 0 {
 				n.Add(1)
 				changed.Add(int64(k))
@@ -514,31 +530,34 @@ func affected(info *registry.Info, x hook.Revocation) bool {
 	return info.Will != nil && x.Will(client, info.Will.Request().Topic)
 }
 
-// revoke removes what the change no longer permits, unless another plugin permits it. It returns the number of
+// reauthorizeWill removes a will that the change no longer permits, or renews its permit.
+func (b *Broker) reauthorizeWill(ctx context.Context, c *registry.Client, info *registry.Info, x hook.Revocation) {
+	key, client := info.Key, identity(info, info.Username)
+	if info.Will == nil || !x.Will(client, info.Will.Request().Topic) {
+		return
+	}
+	w := info.Will
+	m, asked := *w.Message, w.Request()
+	m.Mountpoint, m.Topic, m.QoS, m.Retain = key.Mountpoint, asked.Topic, asked.QoS, asked.Retain
+	v, _ := b.Server.MayPublish(ctx, b.Server.ChainOf(client),
+		&hook.Publish{Client: client, Message: &m, Will: true, WillDelay: w.Delay, WillExpiry: w.Expiry})
+	if v.Decision != hook.OK && v.Outage == 0 {
+		b.Log.Info("will removed: the client may no longer publish it", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "topic", asked.Topic, "reason", v.Reason)
+		b.recordRevocation(client, "publish", asked.Topic, "will removed", v)
+		c.RefuseWill(w)
+	} else if p := w.Message.Permit; v.Decision == hook.OK && p != nil {
+		renewed := *p
+		renewed.ByRules, renewed.Grants = v.ByRules, info.Grants.Encode()
+		if renewed != *p {
+			c.RegrantWill(w, &renewed)
+		}
+	}
+}
+
+// revoke follows reauthorizeWill. It removes what else the change no longer permits, unless another plugin permits it. It returns the number of
 // changed subscriptions.
 func (b *Broker) revoke(ctx context.Context, c *registry.Client, info *registry.Info, x hook.Revocation) int {
 	key := info.Key
-	if client := identity(info, info.Username); info.Will != nil && x.Will(client, info.Will.Request().Topic) {
-		w := info.Will
-		m, asked := *w.Message, w.Request()
-		m.Mountpoint, m.Topic, m.QoS, m.Retain = key.Mountpoint, asked.Topic, asked.QoS, asked.Retain
-		v, _ := b.Server.MayPublish(ctx, b.Server.ChainOf(client),
-			&hook.Publish{Client: client, Message: &m, Will: true, WillDelay: w.Delay, WillExpiry: w.Expiry})
-		if v.Decision != hook.OK && v.Outage == 0 {
-			b.Log.Info("will removed: the client may no longer publish it", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "topic", asked.Topic, "reason", v.Reason)
-			b.recordRevocation(client, "publish", asked.Topic, "will removed", v)
-			c.RefuseWill(w)
-		} else if p := w.Message.Permit; v.Decision == hook.OK && p != nil {
-			endTurn := b.reauthorizationTurn(key)
-			c.AwaitRewrite()
-			renewed := *p
-			renewed.ByRules, renewed.Grants = v.ByRules, info.Grants.Encode()
-			if renewed != *p {
-				c.RegrantWill(w, &renewed)
-			}
-			endTurn()
-		}
-	}
 	changed, _, err := b.reauthorize(ctx, info.Username, key, x.Subscription)
 	if err != nil && ctx.Err() == nil {
 		b.Log.Error("cannot remove some subscriptions that are no longer permitted", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "err", err, "remedy", "lunemq-admin session reauthorize")

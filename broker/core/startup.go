@@ -150,10 +150,12 @@ func (s *startup) end() error {
 	return s.cause()
 }
 
-// loadPageSize is the number of sessions that the reader of the store passes on at a time. loadPages pages circulate.
+// loadPageSize is the number of sessions that the reader of the store passes on at a time, unless their names and token rules
+// reach loadPageBytes first. loadPages pages circulate.
 const (
-	loadPageSize = 256
-	loadPages    = 8
+	loadPageSize  = 256
+	loadPageBytes = 256 << 10
+	loadPages     = 8
 )
 
 // presizeAfter is the number of pages from which it pays to count the sessions.
@@ -190,11 +192,12 @@ func (s *startup) load() error {
 				s.subscribe(&list[i])
 			}
 			s.endLoading(len(list))
+			clear(list)
 			spare <- list[:0]
 		}
 	})
 	var inner error
-	list, passed := <-spare, 0
+	list, bytes, passed := <-spare, 0, 0
 	err := s.broker.Store.Load(func(rec *store.Session, queue store.QueueReader) bool {
 		if inner = s.cause(); inner != nil || rec.Key.Mountpoint == store.InternalMountpoint || !s.beginLoading(rec.Key) {
 			return inner == nil
@@ -203,10 +206,10 @@ func (s *startup) load() error {
 		if x.kept, inner = registry.Read(rec, queue, limits, s.budget); inner != nil {
 			return false
 		}
-		list = append(list, x)
-		if len(list) == loadPageSize {
+		list, bytes = append(list, x), bytes+len(rec.Username)
+		if len(list) == loadPageSize || bytes >= loadPageBytes {
 			pages <- list
-			list, passed = <-spare, passed+1
+			list, bytes, passed = <-spare, 0, passed+1
 			if passed == presizeAfter {
 				workers.Go(func() { s.broker.Registry.Presize(s.total()) })
 			}

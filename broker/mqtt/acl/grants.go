@@ -21,6 +21,7 @@ type Grants struct {
 	Rules []Rule `json:"rules,omitempty"`
 
 	compiled *CompiledRules // nil until Compile is called
+	escapes  int            // the bytes that Encode adds to the texts; set by Compile
 }
 
 // Rule allows or denies access to the topics of a filter.
@@ -89,7 +90,25 @@ type CompiledRules struct {
 }
 
 // Compile makes g keep the result of Compiled. Call it when Rules are complete, before g is given to a client.
-func (g *Grants) Compile() { g.compiled = g.Compiled() }
+func (g *Grants) Compile() {
+	g.compiled, g.escapes = g.Compiled(), 0
+	for _, name := range g.Roles {
+		g.escapes += escapes(name)
+	}
+	for i := range g.Rules {
+		g.escapes += escapes(g.Rules[i].Filter)
+	}
+}
+
+// escapes returns at least the bytes that encoding/json adds to the ASCII characters of a text.
+func escapes(text string) (n int) {
+	for _, c := range []byte(text) {
+		if c < ' ' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+			n += 5
+		}
+	}
+	return n
+}
 
 // Compiled returns the rules of g, or nil if g is nil or has none. Unless Compile was called, it compiles them each time.
 func (g *Grants) Compiled() *CompiledRules {
@@ -173,7 +192,7 @@ func (g *Grants) Equal(o *Grants) bool {
 	return g == o || g != nil && o != nil && slices.Equal(g.Roles, o.Roles) && slices.Equal(g.Rules, o.Rules)
 }
 
-// Bytes returns the approximate memory of g, which may be nil.
+// Bytes returns the approximate memory of g, which may be nil. Texts count in their stored form, which a restart has to read.
 func (g *Grants) Bytes() (n int) {
 	if g == nil {
 		return 0
@@ -184,7 +203,7 @@ func (g *Grants) Bytes() (n int) {
 	for i := range g.Rules {
 		n += 104 + 2*len(g.Rules[i].Filter) // with its key and two nodes
 	}
-	return 48 + n
+	return 48 + n + 2*g.escapes
 }
 
 // Encode returns the stored form of g: JSON, or "" for nil.

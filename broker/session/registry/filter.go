@@ -88,7 +88,7 @@ func (c *Client) AwaitRewrite() {
 		return
 	}
 	c.Lock()
-	large := !c.dead && c.DetachStoresMuch(true)
+	large := !c.dead && c.HasLargeRecords(true)
 	c.Unlock()
 	for end := time.Now().Add(maxRewriteWait); large && a.Overcommitted(0) && time.Now().Before(end); {
 		time.Sleep(10 * time.Millisecond)

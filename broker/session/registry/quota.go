@@ -63,8 +63,9 @@ func certBytes(c *hook.Client) int64 {
 // LargeGrants is the acl.Grants.Bytes above which storing a tenant's session waits for the tenant's commits.
 const LargeGrants = 8 << 10
 
-// DetachStoresMuch reports whether the end of the connection stores a will of more than 1 kB, or LargeGrants. The caller holds the lock.
-func (c *Client) DetachStoresMuch(withWill bool) bool {
+// HasLargeRecords reports whether a persistent session has LargeGrants, or with withWill whether a will has more than 1 kB.
+// The caller holds the lock.
+func (c *Client) HasLargeRecords(withWill bool) bool {
 	return withWill && willBytes(c.will) > smallMessage || c.st.Persistent() && c.st.Grants.Bytes() > LargeGrants
 }
 

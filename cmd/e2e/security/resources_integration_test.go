@@ -100,7 +100,7 @@ var resources = []resource{
 	{name: "long keys in the store", exhaust: func(x *tenant) bool {
 		c, longest := x.client(), strings.Repeat("x", 2048)
 		x.check(errors.Join(c.publish(longest, nil, true), c.publish(longest+"x", nil, false), c.subscribe(longest)))
-		_, will := x.connect(packet.Connect{Will: &packet.Will{Topic: longest + "x", Retain: true}})
+		_, will := x.connect(packet.Connect{Will: &packet.Will{Topic: longest + "x"}})
 		_, id := x.connect(packet.Connect{ClientID: longest + "x"})
 		return c.subscribe(longest+"x") != nil && c.publish(longest+"x", nil, true) != nil && will != nil && id != nil
 	}, set: []string{"max_client_id_size=65535"}},
@@ -887,6 +887,12 @@ var floods = []resource{
 			_, err = x.connect(packet.Connect{Password: token})
 		}
 		return err != nil
+	}, set: []string{"plugins.jwt=on", "jwt.a.secret=" + tokenSecret, "jwt.a.mountpoint=acme"}},
+	{name: "token rules in the store", restart: true, exhaust: func(x *tenant) bool {
+		token := signedToken(map[string]any{"sub": "u", "exp": time.Now().Add(time.Hour).Unix(), "client_attrs": map[string]any{"a": strings.Repeat("<", 500)},
+			"acl": map[string]any{"all": slices.Repeat([]string{"${client_attrs.a}"}, 40)}})
+		login := func(int) error { _, err := x.connect(packet.Connect{Password: token, SessionExpiry: 3600}); return err }
+		return login(0) == nil && refused(4000, login)
 	}, set: []string{"plugins.jwt=on", "jwt.a.secret=" + tokenSecret, "jwt.a.mountpoint=acme"}},
 	{name: "HTTP publish", exhaust: func(x *tenant) bool {
 		key := x.broker.Admin(x.t, "api-key", "create", "mountpoint=acme", "scope=httppub")[0]
