@@ -62,11 +62,30 @@ func (s *Server) RecheckAdmission(cl *registry.Client) bool {
 		return false
 	}
 	v := s.admits(c.listener, c.info)
-	if v.Decision == hook.OK || v.Outage != 0 || !s.Registry.DisconnectClient(time.Now(), c.info, mqtt.NotAuthorized) {
+	if v.Decision == hook.OK || v.Outage != 0 || !s.DisconnectRevoked(cl, c.info) {
 		return false
 	}
 	c.recordAnswer("connection", "", "disconnected", v)
 	c.log(slog.LevelInfo, "client disconnected: it is no longer admitted", withReason(v)...)
+	return true
+}
+
+// DisconnectRevoked closes the connection of a hook.Client as not authorized, and reports whether it was open. If that stores large
+// records of a tenant, they follow in its turn, because one change can affect all its clients. Called without any lock.
+func (s *Server) DisconnectRevoked(cl *registry.Client, of *hook.Client) bool {
+	now := time.Now()
+	cl.Lock()
+	c, _ := cl.Connection().(*Conn)
+	if c == nil || c.info != of || c.account() == nil || c.login != connected || !cl.HasLargeRecords(true) {
+		cl.Unlock()
+		return s.Registry.DisconnectClient(now, of, mqtt.NotAuthorized)
+	}
+	defer c.unlock(cl)
+	if c.ended {
+		return false
+	}
+	c.noteDisconnect(now, mqtt.NotAuthorized.String(), "")
+	c.finish(now, errEnded, true, func() { c.m.Disconnect(mqtt.NotAuthorized, "") })
 	return true
 }
 

@@ -206,6 +206,7 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 		applyRegister(mod, &reg, &params, p)
 	}
 	in.conn.info.Authenticated(login)
+	in.conn.limitMessageSize(&params)
 	reg.Expiry = in.conn.sessionExpiry(reg.Expiry)
 	reg.Offline.KeepsBacklog = cfg.KeepsBacklog(params.Online.Messages, reg.Offline.Messages)
 	// Only a queue in memory can be cut to max_offline_messages when the client disconnects.

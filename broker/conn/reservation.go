@@ -290,5 +290,8 @@ func (s *Server) limitName(key string, most int) string {
 	if int64(most) == s.Pressure.Packets().Publish {
 		return fmt.Sprintf("%s, lowered to 1/%d of memory_limit; raise memory_limit to accept larger packets", key, s.Pressure.PublishShare())
 	}
+	if int64(most) == s.Pressure.Packets().Tenant && len(s.Tenants.All()) > 0 {
+		return fmt.Sprintf("%s, in a tenant at most 1/%d of memory_limit", key, pressure.TenantPacketShare)
+	}
 	return key
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/routing/subtrie"
+	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
@@ -56,6 +57,16 @@ func (c *Conn) sessionExpiry(asked time.Duration) time.Duration {
 		return asked
 	}
 	return c.account().Expiry(asked)
+}
+
+// limitMessageSize applies pressure.PacketLimits.Tenant to the parameters of an authenticated client.
+func (e *endpoint) limitMessageSize(p *session.Params) {
+	if e.account() == nil || e.listener.InProcess {
+		return
+	}
+	if l := e.srv.Pressure.Packets(); l.Tenant < l.Publish && (p.MaxMessageSize == 0 || l.Tenant < int64(p.MaxMessageSize)) {
+		p.MaxMessageSize = int(l.Tenant)
+	}
 }
 
 // paceTenant counts a message. Above the tenant's max_message_rate, the client is not read for a while.

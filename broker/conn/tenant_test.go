@@ -493,3 +493,30 @@ func TestTenant_LargeWillWaitsForCommits(t *testing.T) {
 		})
 	}
 }
+
+func TestTenant_MessageSize(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := withTenant(t, brokertest.Options{Pressure: pressure.NewFixed(0, 256<<20)})
+		if _, ack := b.Connect(packet.Connect{ClientID: "c"}); ack.MaximumPacketSize != 1<<20 {
+			t.Errorf("the broker announces %d bytes", ack.MaximumPacketSize)
+		}
+	})
+}
+
+// TestTenant_RevokedConnectionEndsAtOnce: only its large will waits for the tenant's commits.
+func TestTenant_RevokedConnectionEndsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := withTenant(t, brokertest.Options{})
+		c, _ := b.Connect(packet.Connect{ClientID: "c", Will: &packet.Will{Topic: "t", Payload: make([]byte, 10_000)}})
+		cl := b.Registry.Get(mqtt.SessionKey{Mountpoint: "acme", ClientID: "c"})
+		info, _ := cl.Info(false)
+		b.Tenants.Of("acme").Uncommitted.Add(1 << 30)
+		b.Server.DisconnectRevoked(cl, info.Client)
+		code := brokertest.Next[*packet.Disconnect](c).Code
+		if synctest.Wait(); code != mqtt.NotAuthorized || !cl.HasStoredWill() {
+			t.Errorf("disconnected with %v; the will waits: %t", code, cl.HasStoredWill())
+		}
+		b.Tenants.Of("acme").Uncommitted.Add(-1 << 30)
+		brokertest.Eventually(t, func() bool { return b.Registry.Get(cl.Key()) == nil })
+	})
+}

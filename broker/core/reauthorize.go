@@ -506,6 +506,9 @@ func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, sub
 				n.Add(1)
 				changed.Add(int64(k))
 			}
+			if deleted {
+				c.AwaitRewrite()
+			}
 			if deleted && !c.Online() && b.Registry.EndOf(time.Now(), info.Key, info.Principal) {
 				b.Log.Info("session ended: its user was deleted", "client_id", info.Key.ClientID, "mountpoint", info.Key.Mountpoint, "username", info.Username)
 			}
@@ -562,8 +565,7 @@ func (b *Broker) revoke(ctx context.Context, c *registry.Client, info *registry.
 	if err != nil && ctx.Err() == nil {
 		b.Log.Error("cannot remove some subscriptions that are no longer permitted", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "err", err, "remedy", "lunemq-admin session reauthorize")
 	}
-	if info.Client != nil && x.Connection(info.Client) &&
-		b.Registry.DisconnectClient(time.Now(), info.Client, mqtt.NotAuthorized) {
+	if info.Client != nil && x.Connection(info.Client) && b.Server.DisconnectRevoked(c, info.Client) {
 		_, why := describe(x)
 		b.Log.Info("client disconnected: "+why, "client_id", key.ClientID, "mountpoint", key.Mountpoint, "username", info.Username)
 		b.recordRevocation(info.Client, "connection", "", "disconnected", hook.Verdict{Reason: why})

@@ -13,6 +13,10 @@ const (
 // each of these stores keeps its own copies.
 const clusterStores = 4
 
+// TenantPacketShare replaces packetShare for a tenant, which may have filled its share of memory already. The store can hold about 40
+// messages at a time: each reader and compaction has one from each table.
+const TenantPacketShare = 256
+
 // SetClustered records that the machine is part of a cluster. w may be nil.
 func (w *Watch) SetClustered() {
 	if w != nil {
@@ -38,6 +42,7 @@ const minPacket = 256 << 10
 // PacketLimits are the limits on packets that follow from memory_limit, in bytes. 0 is unlimited.
 type PacketLimits struct {
 	Publish   int64 // size of one PUBLISH
+	Tenant    int64 // the same in a tenant, unless Publish is less
 	Control   int64 // size of one packet of any other type
 	Receiving int64 // sum of the large packets in progress, control packets multiplied by Expansion
 }
@@ -52,6 +57,6 @@ func (w *Watch) Packets() PacketLimits {
 	if w.Level() >= High { // the copies of a full share would not fit into the rest
 		receiving /= 2
 	}
-	return PacketLimits{Publish: max(minPacket, limit/w.PublishShare()),
+	return PacketLimits{Publish: max(minPacket, limit/w.PublishShare()), Tenant: max(minPacket, limit/TenantPacketShare),
 		Control: max(minPacket, limit/controlShare), Receiving: receiving}
 }

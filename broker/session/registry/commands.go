@@ -117,6 +117,9 @@ func (r commands) disconnectBatch(ctx context.Context, c *admin.Call) (admin.Res
 func (r commands) end(ctx context.Context, keys []mqtt.SessionKey, cleanup bool) (missing []string, err error) {
 	stored := make(chan error, len(keys))
 	for _, key := range keys {
+		if c := r.reg.Get(key); c != nil {
+			c.AwaitRewrite()
+		}
 		found, err := r.endAtRest(ctx, key, cleanup, func(err error) { stored <- err })
 		if err != nil {
 			return nil, err
