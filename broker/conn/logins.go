@@ -50,12 +50,12 @@ const evictionSample = 16
 
 // evict removes and returns the login to close, nil = none. It compares c, which may be nil, with a random
 // sample, and chooses the network with the highest value in by. Within that network it chooses the login that
-// has sent the most, and no less than least bytes; if least is 0, it chooses any login. Called with mu held.
-func (l *logins) evict(c *Conn, by *quota.Shares, least int) (worst *Conn) {
+// has sent the most, and no less than least bytes; if least is 0, it chooses any login, and spared only if there is no other. Called with mu held.
+func (l *logins) evict(c, spared *Conn, by *quota.Shares, least int) (worst *Conn) {
 	most, input := int64(0), 0
 	look := func(x *Conn, sent int) {
 		has := by.Of(x.info.Network())
-		if sent >= least && (worst == nil || has > most || has == most && least > 0 && sent > input) {
+		if sent >= least && (worst == nil || has > most || has == most && (worst == spared || least > 0 && sent > input)) {
 			worst, most, input = x, has, sent
 		}
 	}
@@ -88,7 +88,7 @@ func (l *logins) enter(c *Conn, hold *ledger.Hold, free int) (worst *Conn) {
 		l.charged[c] = chargedLogin{hold: hold}
 	}
 	if !quota.May(int64(len(l.input)), int64(free)+1) {
-		worst = l.evict(nil, &l.count, 0)
+		worst = l.evict(nil, nil, &l.count, 0)
 	}
 	l.input[c] = 0
 	l.count.Add(c.info.Network(), 1)
@@ -114,7 +114,7 @@ func (l *logins) addConnect(c *Conn, bytes int64) (worst []*Conn, fits bool) {
 			x.hold.Charge(bytes)
 			break
 		}
-		worst = append(worst, l.evict(nil, &l.count, 0))
+		worst = append(worst, l.evict(nil, c, &l.count, 0))
 		if _, is := l.charged[c]; !is {
 			break
 		}
@@ -166,7 +166,7 @@ func (l *logins) addInput(c *Conn, n int) (worst *Conn) {
 		return nil
 	}
 	c.srv.loginInput.Charge(c.listener.loginPayer(), more) // it has been read already
-	return l.evict(c, &l.bytes, smallLogin)
+	return l.evict(c, nil, &l.bytes, smallLogin)
 }
 
 // leave removes a connection, if it is there.
