@@ -270,7 +270,6 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 	}
 	var batch store.Batch
 	var moved []mqtt.Queued
-	c.AwaitRewrite()
 	c.Lock()
 	st := c.Session()
 	if st == nil || refusedTo != nil && !sameRights(st, refusedTo) {
@@ -278,6 +277,7 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 		return false, nil
 	}
 	old, had := st.Subscription(sent)
+	record := st.LastPut()
 	online, _ := c.Connection().(*conn.Conn)
 	stays := sub != nil && topic.Join(sub.ShareName, sub.Filter) == sent
 	if !stays && (had || refusedTo != nil) {
@@ -287,8 +287,11 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 		}
 	}
 	if !had {
+		if st.LastPut() != record { // it may be large, so the caller waits for a commit behind it
+			st.PutSubscription(&batch, sent, false)
+		}
 		c.Unlock()
-		return false, nil
+		return false, <-b.submit(&batch)
 	}
 	if stays {
 		st.Subscribed(sent, *sub)
@@ -323,17 +326,23 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 	}
 	c.Unlock()
 	flush := b.Registry.HandOverOrDrop(time.Now(), c, moved, why, &batch)
+	done := b.submit(&batch)
+	flush()
+	if old.ShareName != "" && !stays {
+		c.PassOn(mqtt.Share{Name: old.ShareName, Filter: old.Filter}, true)
+	}
+	return true, <-done
+}
+
+// submit commits a batch, which may be empty, and returns the channel for the result.
+func (b *Broker) submit(batch *store.Batch) <-chan error {
 	done := make(chan error, 1)
 	if batch.Empty() {
 		done <- nil
 	} else {
 		batch.Submit(b.Store, func(err error) { done <- err })
 	}
-	flush()
-	if old.ShareName != "" && !stays {
-		c.PassOn(mqtt.Share{Name: old.ShareName, Filter: old.Filter}, true)
-	}
-	return true, <-done
+	return done
 }
 
 // sameRights reports whether a session still has the user and the grants of info.
@@ -413,18 +422,22 @@ func (b *Broker) Reauthorize(username string, key mqtt.SessionKey) {
 	b.background.Go(func() { _, _, _ = b.reauthorize(context.Background(), username, key, nil) })
 }
 
+// maxWillSurcharge is how long grantsChanged charges a will in advance. A slow hook must not pause the tenant's publishers.
+const maxWillSurcharge = 200 * time.Millisecond
+
 // grantsChanged authorizes the subscriptions and the will of a client again.
 func (b *Broker) grantsChanged(key mqtt.SessionKey) {
 	c := b.Registry.Get(key)
 	if c == nil {
 		return
 	}
-	submitted := func(error) {}
+	submitted := func() {}
 	if info, _ := c.Info(false); info.Will != nil {
 		if a := b.Tenants.Of(key.Mountpoint); a != nil { // charged now, so that the next AUTH waits
 			bytes := int64(info.Will.Message.Size() + info.Grants.Bytes())
 			a.Surcharge.Add(bytes)
-			submitted = a.UntilCommitted(bytes)
+			submitted = sync.OnceFunc(func() { a.Surcharge.Add(-bytes) })
+			time.AfterFunc(maxWillSurcharge, submitted)
 		}
 	}
 	b.background.Go(func() {
@@ -432,7 +445,7 @@ func (b *Broker) grantsChanged(key mqtt.SessionKey) {
 		if ok {
 			b.reauthorizeWill(context.Background(), c, &info, allPermissions{})
 		}
-		submitted(nil)
+		submitted()
 		if ok {
 			b.revoke(context.Background(), c, &info, allPermissions{})
 		}
@@ -509,7 +522,8 @@ func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, sub
 			if deleted {
 				c.AwaitRewrite()
 			}
-			if deleted && !c.Online() && b.Registry.EndOf(time.Now(), info.Key, info.Principal) {
+			left := !c.Online() || info.Client != nil && info.Client.Ended() // it may not be detached yet
+			if deleted && left && b.Registry.EndOf(time.Now(), info.Key, info.Principal) {
 				b.Log.Info("session ended: its user was deleted", "client_id", info.Key.ClientID, "mountpoint", info.Key.Mountpoint, "username", info.Username)
 			}
 		})

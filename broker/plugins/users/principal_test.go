@@ -60,6 +60,19 @@ func TestPrincipal_FirstPasswordKeepsSessionUntilDeletion(t *testing.T) {
 	}
 }
 
+// The connection of a tenant's client with a large will is detached later, while the tenant has many commits.
+func TestPrincipal_DeletionEndsSessionWithLargeWill(t *testing.T) {
+	r := start(t, brokertest.Options{ACL: "pattern #\n", Plugins: []broker.Plugin{tenant.Plugin()}, Set: []string{"listener.tcp.default.mountpoint=acme"}},
+		"tenant add mountpoint=acme", "user add username=ann password=pw-ann mountpoint=acme")
+	p := persistent(login("ann"))
+	p.Will = &packet.Will{Topic: "t", Payload: make([]byte, 2000)}
+	r.Connect(p)
+	r.Tenants.Of("acme").Surcharge.Add(1 << 30)
+	defer r.Tenants.Of("acme").Surcharge.Add(-1 << 30)
+	r.do("user delete username=ann mountpoint=acme")
+	brokertest.Eventually(t, func() bool { return r.Registry.Len() == 0 })
+}
+
 func TestDelivery_WaitsWhileNoPluginAuthorizes(t *testing.T) {
 	r := start(t, brokertest.Options{ACL: "topic #\n", Set: brokertest.Passwords(t, "ann:pw-ann")})
 	r.leaveMessage()
