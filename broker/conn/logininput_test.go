@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
@@ -173,7 +174,7 @@ type slowLogin struct{ calls atomic.Int64 }
 
 func (s *slowLogin) AuthOnRegister(context.Context, *hook.Register) (hook.Verdict, *hook.RegisterResult) {
 	s.calls.Add(1)
-	<-time.After(time.Second)
+	timetest.Sleep(time.Second)
 	return hook.Accept, nil
 }
 

@@ -58,12 +58,13 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	head := w.Header()
 	head.Set("Cache-Control", "no-store")
 	head.Set("X-LuneMQ-Snapshot", strconv.FormatUint(s.Number, 10))
+	if mountpoint := web.Mountpoint(r); mountpoint != "" { // a compressor would need far more memory than these few series
+		promhttp.HandlerFor(h.tenant(s, mountpoint), promhttp.HandlerOpts{DisableCompression: true}).ServeHTTP(w, r)
+		return
+	}
 	r = r.Clone(r.Context()) // codings are case-insensitive (RFC 9110 §8.4.1), but not for promhttp
 	r.Header.Set("Accept-Encoding", strings.ToLower(strings.Join(r.Header.Values("Accept-Encoding"), ",")))
 	gather := prom.GathererFunc(func() ([]*dto.MetricFamily, error) { return h.gather(s, web.Anonymous(r)), nil })
-	if mountpoint := web.Mountpoint(r); mountpoint != "" {
-		gather = h.tenant(s, mountpoint).Gather
-	}
 	promhttp.HandlerFor(gather, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 }
 

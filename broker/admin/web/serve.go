@@ -27,6 +27,7 @@ const (
 	idleTimeout     = time.Minute
 	shutdownTimeout = 5 * time.Second
 	maxHeaderBytes  = 16 << 10
+	maxHeaderNames  = 200 // each takes far more memory than its bytes on the wire
 )
 
 // serving is the context key, in requests, for the context of Serve.
@@ -80,7 +81,7 @@ func protect(r *http.Request) {
 func Serve(ctx context.Context, ln net.Listener, h http.Handler, logger *slog.Logger) error {
 	var holds atomic.Int32
 	s := &http.Server{
-		Handler: logPanics(h, logger), ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout,
+		Handler: logPanics(limitHeaders(h), logger), ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout,
 		IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
 		ErrorLog: log.New(io.Discard, "", 0), // errors of clients are not logged
 		BaseContext: func(net.Listener) context.Context {
@@ -111,6 +112,21 @@ func Serve(ctx context.Context, ln net.Listener, h http.Handler, logger *slog.Lo
 	}
 	s.Close()
 	return fmt.Errorf("httpapi: serve %s: %w", ln.Addr(), err)
+}
+
+// limitHeaders refuses a request with more than maxHeaderNames, and closes its connection without waiting for the body.
+//
+// Spec: RFC 6585 §5.
+func limitHeaders(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if len(r.Header)+len(r.Trailer) <= maxHeaderNames {
+			h.ServeHTTP(w, r)
+			return
+		}
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now()) // otherwise readTimeout applies
+		w.Header().Set("Connection", "close")
+		http.Error(w, fmt.Sprintf("a request may have %d different headers", maxHeaderNames), http.StatusRequestHeaderFieldsTooLarge)
+	})
 }
 
 // logPanics logs a panic of h with its stack, and aborts the response, which may have begun.

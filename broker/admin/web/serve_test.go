@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -259,4 +260,21 @@ func TestServe_Hold(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestServe_ManyHeaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ln := &pipeListener{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
+		go Serve(t.Context(), ln, http.NotFoundHandler(), slog.New(slog.DiscardHandler))
+		near, far := net.Pipe()
+		ln.conns <- far
+		request, began := "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n", time.Now()
+		for i := range maxHeaderNames {
+			request += fmt.Sprintf("X-%d: v\r\n", i)
+		}
+		fmt.Fprint(near, request, "\r\n")
+		if answer, _ := io.ReadAll(near); !strings.HasPrefix(string(answer), "HTTP/1.1 431") || time.Since(began) > time.Second {
+			t.Errorf("after %v: %q", time.Since(began), answer)
+		}
+	})
 }

@@ -937,13 +937,13 @@ var floods = []resource{
 			head += fmt.Sprintf("%x:\r\n", i)
 		}
 		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
-		for _, request := range slices.Repeat([]string{head, head + "\r\n"}, 1500) {
+		for _, request := range slices.Repeat([]string{head, head + "\r\n"}, 1500) { // the complete ones get the status 431
 			nc, err := dialer.Dial("tcp", x.broker.Ready["http.default"])
 			x.check(err)
 			x.t.Cleanup(func() { _ = nc.Close() })
 			_, _ = io.WriteString(nc, request)
 		}
-		return timetest.Until(time.Minute, func() bool { return x.counted("connections_refused") > 2500 })
+		return timetest.Until(time.Minute, func() bool { return x.counted("connections_refused") > 1200 })
 	}},
 	{name: "all pools at once", restart: true, exhaust: func(x *tenant) bool {
 		for round := range 2 {
