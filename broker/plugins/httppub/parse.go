@@ -199,26 +199,26 @@ func makePublish(fields map[string]string, payload []byte, props *packet.Message
 			m.Payload = bytes.Clone(m.Payload)
 		}
 	default:
-		return nil, refuse(http.StatusBadRequest, fmt.Sprintf("encoding %q must be plain or base64", fields["encoding"]))
+		return nil, refuse(http.StatusBadRequest, fmt.Sprintf("encoding %.100q must be plain or base64", fields["encoding"]))
 	}
 	switch fields["qos"] {
 	case "", "0":
 	case "1", "2":
 		m.QoS = mqtt.QoS(fields["qos"][0] - '0')
 	default:
-		return nil, refuse(http.StatusBadRequest, fmt.Sprintf("qos %q must be 0, 1 or 2", fields["qos"]))
+		return nil, refuse(http.StatusBadRequest, fmt.Sprintf("qos %.100q must be 0, 1 or 2", fields["qos"]))
 	}
 	switch fields["retain"] {
 	case "", "false", "0":
 	case "true", "1":
 		m.Retain = true
 	default:
-		return nil, refuse(http.StatusBadRequest, fmt.Sprintf("retain %q must be true or false", fields["retain"]))
+		return nil, refuse(http.StatusBadRequest, fmt.Sprintf("retain %.100q must be true or false", fields["retain"]))
 	}
 	if text := fields["message_expiry_interval"]; text != "" {
 		n, err := strconv.ParseUint(text, 10, 32)
 		if err != nil {
-			return nil, refuse(http.StatusBadRequest, fmt.Sprintf("message_expiry_interval %q is not a number of seconds", text))
+			return nil, refuse(http.StatusBadRequest, fmt.Sprintf("message_expiry_interval %.100q is not a number of seconds", text))
 		}
 		m.Expires = time.Now().Add(time.Duration(n) * time.Second)
 	}
@@ -256,7 +256,7 @@ func userProperties(r *http.Request) (list []mqtt.UserProperty, err error) {
 			}
 			k, v, ok := strings.Cut(text, "=")
 			if !ok {
-				return nil, refuse(http.StatusBadRequest, fmt.Sprintf(`%s %q is neither NAME=VALUE nor [{"NAME": "VALUE"}]`, name, text))
+				return nil, refuse(http.StatusBadRequest, fmt.Sprintf(`%s %.100q is neither NAME=VALUE nor [{"NAME": "VALUE"}]`, name, text))
 			}
 			list = append(list, mqtt.UserProperty{Key: k, Value: v})
 		}
@@ -322,7 +322,7 @@ func members(d *json.Decoder, list []mqtt.UserProperty) ([]mqtt.UserProperty, er
 			return nil, err
 		}
 		if _, nested := v.(json.Delim); nested || v == nil {
-			return nil, fmt.Errorf("the value of %q is not a string", k)
+			return nil, fmt.Errorf("the value of %.100q is not a string", k)
 		}
 		list = append(list, mqtt.UserProperty{Key: fmt.Sprint(k), Value: fmt.Sprint(v)})
 	}
