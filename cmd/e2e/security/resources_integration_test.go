@@ -202,7 +202,7 @@ var resources = []resource{
 	}, use: func(x *tenant) error { return x.echo("$queue/beta", "jobs/t") }, set: []string{"queue.acme.max_bytes=1MB", "queue.acme.when_full=drop_oldest"}},
 	{name: "sink", exhaust: func(x *tenant) bool { return x.fill("t") }, set: append(deadSink("t"), "sink.s.max_bytes=2MB")},
 	{name: "bridge", restart: true, exhaust: func(x *tenant) bool { return x.fill("t") },
-		set: []string{"bridge.tcp.b=127.0.0.1:1", "bridge.tcp.b.mountpoint=acme", "bridge.tcp.b.topic.1=t out 1", "bridge.tcp.b.max_bytes=2MB"}},
+		set: []string{"plugins.bridge=on", "bridge.tcp.b=127.0.0.1:1", "bridge.tcp.b.mountpoint=acme", "bridge.tcp.b.topic.1=t out 1", "bridge.tcp.b.max_bytes=2MB"}},
 	{name: "Sparkplug births", exhaust: func(x *tenant) bool {
 		c := x.client()
 		for i, birth := range append([][]byte{compressedBirth(200_000)}, slices.Repeat([][]byte{compressedBirth(5000)}, 60)...) {
@@ -486,7 +486,7 @@ var floods = []resource{
 		return refused(1000, func(i int) error { return c.publish(fmt.Sprint("r/", i), noise[:largePayload], true) }) &&
 			!refused(100, func(int) error { return c.publish("t/0", noise[:largePayload], false) }) &&
 			!refused(3000, func(int) error { return c.publish("t/1", nil, false) })
-	}},
+	}, set: []string{"plugins.bridge=on"}},
 	{name: "socket buffers", exhaust: func(x *tenant) bool {
 		for range 1500 {
 			x.check(x.client().subscribe("t"))
