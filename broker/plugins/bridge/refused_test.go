@@ -168,9 +168,9 @@ func TestBridge_ClosedForWholePage(t *testing.T) {
 	})
 	o := brokertest.Options{Pressure: pressure.NewFixed(0, 64<<20), Set: []string{"listener.tcp.default.mountpoint=acme"}}
 	local, p := start(t, o, nowhere, "mountpoint=acme", "mqtt_version=4", "restart_timeout=1", "topic.1=* out 1")
-	local.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
 	want := series("a", 300_000, 300_003)
 	send(t, local, slices.Insert(slices.Clone(want), 1, "secret=300000")...)
+	local.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())}) // a tenant's client could not have sent so much
 	p.configure(append(p.set[1:], "bridge.tcp.br="+remote.addr)...)
 	if r, got := p.wait("idle", isIdle), remote.received(); r.DeadLetters != 1 || attempts.Load() > 8 || !slices.Equal(got, want) {
 		t.Errorf("arrived %v after %d attempts, bridge %+v", got, attempts.Load(), r)
