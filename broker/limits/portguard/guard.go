@@ -1,10 +1,12 @@
 package portguard
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -60,17 +62,31 @@ type Guard struct {
 
 	mu        sync.Mutex // no other lock is taken under it
 	limits    Limits
-	sources   map[netip.Prefix]*list.List // evictable entries by address, the oldest first
-	byAge     list.List                   // all evictable entries, the oldest first
-	busiest   netip.Prefix                // see victim
+	strangers group
+	owners    map[string]*group       // of the owners that were given to ProtectFor
+	known     map[netip.Prefix]*group // the owner that has last authenticated from an address
+	occupied  map[*group]struct{}     // the groups with entries
+	evictable int
 	protected int
-	byOwner   map[string]int // of these; without zeros
+}
+
+// knownAddresses is how many addresses a guard remembers for each owner.
+const knownAddresses = 256
+
+// group holds the evictable connections from the addresses of one owner, or from all unknown addresses. Groups get equal
+// shares, so a flood from many addresses does not evict those who have authenticated before.
+type group struct {
+	sources   map[netip.Prefix]*list.List // entries by address, the oldest first
+	byAge     list.List                   // all entries, the oldest first
+	busiest   netip.Prefix                // see victim
+	addresses []netip.Prefix              // added to Guard.known, the oldest first
+	protected int                         // the owner's protected connections
 }
 
 // New returns a guard. evicted, which may be nil, is called for each connection that was closed to
 // make room for another.
 func New(l Limits, evicted func(peer net.Addr)) *Guard {
-	return &Guard{limits: l, evicted: evicted, sources: map[netip.Prefix]*list.List{}, byOwner: map[string]int{}}
+	return &Guard{limits: l, evicted: evicted, owners: map[string]*group{}, known: map[netip.Prefix]*group{}, occupied: map[*group]struct{}{}}
 }
 
 // SetTotal changes Limits.Total. It takes effect with the next connection.
@@ -92,7 +108,7 @@ type Entry struct {
 	since           time.Time
 	inSource, inAge *list.Element
 	protected       bool
-	owner           string // while it is protected
+	group           *group
 	timeout         *time.Timer
 }
 
@@ -105,7 +121,7 @@ func (g *Guard) Add(c net.Conn) *Entry {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for g.full(fd) {
-		v := g.victim()
+		v := g.largest().victim()
 		if wait := grace - time.Since(v.since); wait > 0 {
 			g.mu.Unlock()
 			time.Sleep(wait)
@@ -140,13 +156,44 @@ func (g *Guard) full(fd int) bool {
 	if l.Total > 0 {
 		most = min(most, l.Total-g.protected)
 	}
-	return g.byAge.Len() >= max(most, 1)
+	return g.evictable >= max(most, 1)
+}
+
+// largest returns the group with the most entries. The strangers lose a tie.
+func (g *Guard) largest() *group {
+	most := &g.strangers
+	for p := range g.occupied {
+		if p.byAge.Len() > most.byAge.Len() {
+			most = p
+		}
+	}
+	return most
+}
+
+// remember notes that an owner has authenticated from an address, and returns the owner's group.
+func (g *Guard) remember(owner string, source netip.Prefix) *group {
+	p := g.owners[owner]
+	if p == nil {
+		p = &group{}
+		g.owners[owner] = p
+	}
+	if g.known[source] != p && !slices.Contains(p.addresses, source) {
+		p.addresses = append(p.addresses, source)
+	}
+	g.known[source] = p
+	if len(p.addresses) > knownAddresses {
+		if oldest := p.addresses[0]; g.known[oldest] == p {
+			delete(g.known, oldest)
+		}
+		p.addresses = p.addresses[1:]
+	}
+	return p
 }
 
 // victim returns the oldest entry of the address with the most entries. To take constant time it
 // compares only two addresses: that of the oldest entry, and the last one that grew beyond the
 // busiest before it.
-func (g *Guard) victim() *Entry {
+func (g *group) victim() *Entry {
 	oldest := g.byAge.Front().Value.(*Entry)
 	if most := g.sources[g.busiest]; most != nil && most.Len() > g.sources[oldest.source].Len() {
 		return most.Front().Value.(*Entry)
@@ -156,7 +203,12 @@ func (g *Guard) victim() *Entry {
 
 // enlist makes the entry the newest evictable one.
 func (e *Entry) enlist() {
-	g := e.guard
+	g := cmp.Or(e.guard.known[e.source], &e.guard.strangers)
+	if g.sources == nil {
+		g.sources = map[netip.Prefix]*list.List{}
+	}
+	e.group, e.guard.occupied[g] = g, struct{}{}
+	e.guard.evictable++
 	own := g.sources[e.source]
 	if own == nil {
 		own = list.New()
@@ -170,7 +222,7 @@ func (e *Entry) enlist() {
 
 // remove ends the tracking, and reports whether the entry was tracked.
 func (e *Entry) remove() bool {
-	g := e.guard
+	g := e.group
 	if e.timeout != nil {
 		e.timeout.Stop()
 	}
@@ -178,10 +230,7 @@ func (e *Entry) remove() bool {
 	case e.protected:
 		e.protected = false
 		g.protected--
-		g.byOwner[e.owner]--
-		if g.byOwner[e.owner] == 0 {
-			delete(g.byOwner, e.owner)
-		}
+		e.guard.protected--
 	case e.inAge != nil:
 		own := g.sources[e.source]
 		own.Remove(e.inSource)
@@ -189,6 +238,10 @@ func (e *Entry) remove() bool {
 			delete(g.sources, e.source)
 		}
 		g.byAge.Remove(e.inAge)
+		if g.byAge.Len() == 0 {
+			delete(e.guard.occupied, g)
+		}
+		e.guard.evictable--
 		e.inSource, e.inAge = nil, nil
 	default:
 		return false
@@ -196,11 +249,12 @@ func (e *Entry) remove() bool {
 	return true
 }
 
-// Protect exempts the connection from eviction and from Limits.Timeout. It returns false and changes
-// nothing if the connection is closed or too many are protected.
+// Protect exempts the connection from eviction and from Limits.Timeout. It returns false
+// if the connection is closed or too many are protected.
 func (e *Entry) Protect() bool { return e.ProtectFor("") }
 
 // ProtectFor is Protect for an owner, such as a tenant, which gets half of the places that the others leave. "" may have all.
+// Further connections from the address count as the owner's. The guard never forgets an owner, so peers must not choose it.
 func (e *Entry) ProtectFor(owner string) bool {
 	if e == nil {
 		return true
@@ -212,12 +266,13 @@ func (e *Entry) ProtectFor(owner string) bool {
 	if total := g.limits.Total; total > 0 {
 		most = min(most, total*9/10)
 	}
+	own := g.remember(owner, e.source)
 	if owner != "" {
-		most -= g.byOwner[owner]
+		most -= own.protected
 	}
 	if g.protected < most && e.remove() {
-		e.protected, e.owner = true, owner
-		g.byOwner[owner]++
+		e.protected, e.group = true, own
+		own.protected++
 		g.protected++
 	}
 	return e.protected

@@ -117,7 +117,7 @@ func TestListener_SurvivesLackOfDescriptors(t *testing.T) {
 		if err != nil || Of(c) == nil {
 			t.Fatal(c, err)
 		}
-		if c.Close(); len(g.sources) != 0 {
+		if c.Close(); len(g.strangers.sources)+len(g.occupied)+g.evictable != 0 {
 			t.Error("a closed connection is still tracked")
 		}
 	})
@@ -141,5 +141,31 @@ func TestGuard_OwnersLeavePlaces(t *testing.T) {
 		for _, e := range all {
 			e.Remove()
 		}
+	}
+}
+
+// TestGuard_FloodFromManyAddresses: each address of the flood has fewer connections than that of beta.
+func TestGuard_FloodFromManyAddresses(t *testing.T) {
+	for _, withKey := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			g := New(Limits{Evictable: 12, Protected: 8}, nil)
+			authenticate := func(owner, from string) {
+				e := g.Add(&fake{from: from})
+				e.ProtectFor(owner)
+				e.Remove()
+			}
+			authenticate("beta", "10.0.0.1")
+			first, second := g.Add(&fake{from: "10.0.0.1"}), g.Add(&fake{from: "10.0.0.1"})
+			for i := range 4 * knownAddresses {
+				from := net.IPv4(10, 1, byte(i>>8), byte(i)).String()
+				if withKey {
+					authenticate("acme", from)
+				}
+				flood(g, 1, from, 0)
+			}
+			if first.Evicted() || second.Evicted() || g.evictable != 12 || len(g.known) > knownAddresses+1 {
+				t.Errorf("with a key %t: evicted %t and %t, %d open, %d addresses", withKey, first.Evicted(), second.Evicted(), g.evictable, len(g.known))
+			}
+		})
 	}
 }
