@@ -65,7 +65,7 @@ type Peer struct {
 	changed      time.Time // when the last link began or ended; zero = there was none in this incarnation
 	dirty        bool      // a call of Flush or Fill is pending
 	paced        bool      // the last acknowledgement had ackPaced
-	removed      bool      // the messages of the channels have been passed to Remove
+	removal      *removal  // nil until Remove takes the messages of the channels
 }
 
 // pools are the peer's parts of the ledger. Only the first one counts the default mountpoint.
@@ -362,72 +362,5 @@ func (p *Peer) Detach() {
 			x.Message.each(func(m *mqtt.Message) { p.node.Drop(m, mqtt.DropLinkDown) })
 		}
 		p.spill(ch, left[i].logs, left[i].dropped)
-	}
-}
-
-// Remove empties and deletes the handoff queue of a node that is no member any longer. A message for a share group goes
-// to another member of it, unless keep returns true. take gets the others in order, with their Address if any. Both add
-// to b what they keep.
-// Each message leaves the queue in that commit, so the next incarnation can continue. last is committed with the deletion of the
-// queue. Called without a lock.
-func (p *Peer) Remove(last *store.Batch, take func(m *mqtt.Message, to Address, b *router.Batch),
-	keep func(*mqtt.Message, mqtt.Delivery, *store.Batch) bool) {
-	p.Detach()
-	now := time.Now()
-	var list []item
-	p.mu.Lock()
-	p.removed = true
-	for _, ch := range p.channels {
-		ch.out.Unacknowledged(func(x *item) bool {
-			list = append(list, *x)
-			return true
-		})
-	}
-	p.mu.Unlock()
-	for len(list) > 0 {
-		b := router.Batch{Store: store.Batch{Admitted: true}} // it removes as much as it adds
-		var flushes []func()
-		for count := 0; len(list) > 0 && count < maxBatch && len(b.Store.Ops) < turnDeliveries; count, list = count+1, list[1:] {
-			x := list[0]
-			b.Store.Add(store.Op{Kind: store.Complete, Key: p.logs[x.Class], Entry: store.Entry{Queued: mqtt.Queued{Number: uint64(x.Seq)}}})
-			m := *x.Message.m
-			m.QoS, m.Retain = x.Message.d.QoS, x.Message.d.Retain
-			if to := addressOf(x.Message.d.Share); to.Kind != 0 || x.Message.d.Share == nil {
-				take(&m, to, &b)
-				continue
-			}
-			p.node.Metrics.DeliveriesHandedOver.Inc(1)
-			d := x.Message.d
-			d.SubscriptionID = 0 // it has the number of hops
-			if keep(&m, d, &b.Store) {
-				continue
-			}
-			shared := []mqtt.Queued{{Message: &m, Delivery: d}}
-			flushes = append(flushes, p.node.Registry.Migrations().PassOnShared(now, mqtt.SessionKey{Mountpoint: m.Mountpoint}, shared, &b.Store))
-		}
-		stored := make(chan struct{})
-		b.Store.Then(func(error) { close(stored) })
-		b.Submit(p.node.Router, p.node.Store, p.node.Committed)
-		b.Flush(now, p.node.Router)
-		for _, flush := range flushes {
-			flush()
-		}
-		<-stored // a message can become one for each session of that node
-	}
-	last.DropRecord(format.NodeName(format.Peer, p.ID))
-	for _, key := range p.logs {
-		last.Add(store.Op{Kind: store.DeleteSession, Lazy: true, Key: key})
-	}
-	last.Submit(p.node.Store, p.node.Committed)
-	p.mu.Lock()
-	all := p.channels
-	for _, ch := range all {
-		for k, upTo := range ch.out.Marks() {
-			ch.out.Acknowledged(now, stream.Class(k), upTo)
-		}
-	}
-	p.mu.Unlock()
-	for _, ch := range all {
-		ch.passFences()
 	}
 }

@@ -164,6 +164,10 @@ func (p *Peer) deliverBurst(run *packet.Burst, d mqtt.Delivery) (flush bool) {
 
 // push adds a delivery to the outbox. Called with the lock held.
 func (p *Peer) push(ch *channel, now time.Time, x *outgoing, b *store.Batch) stream.Verdict {
+	if p.removal != nil && x.d.QoS > mqtt.AtMostOnce {
+		p.pushLate(x, b)
+		return stream.Await
+	}
 	var seq membership.Seq
 	var v stream.Verdict
 	if x.m.QoS == mqtt.ExactlyOnce && x.d.QoS == mqtt.AtLeastOnce && x.d.Persistent {
@@ -229,6 +233,11 @@ func (p *Peer) Pass(now time.Time, to Address, m *mqtt.Message, d mqtt.Delivery,
 
 func (p *Peer) pushLogged(now time.Time, x *outgoing, k stream.Class, size int, b *store.Batch) {
 	p.mu.Lock()
+	if p.removal != nil {
+		p.pushLate(x, b)
+		p.mu.Unlock()
+		return
+	}
 	ch := p.channelLocked(channelName(x.m, x.d.Share))
 	ch.schedule()
 	seq, v := ch.out.PushLogged(now, x, k, size)
@@ -259,7 +268,7 @@ func (p *Peer) logged(ch *channel, k stream.Class, seq membership.Seq, x *outgoi
 		queued = ch.out.Logged(k, seq)
 	}
 	ch.schedule()
-	removed := p.removed
+	removed := p.removal != nil
 	p.mu.Unlock()
 	switch {
 	case !queued && !removed: // the peer was faster than the disk

@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
@@ -143,6 +144,39 @@ func TestRecovery_OwnerTakenOut(t *testing.T) {
 			}
 			scenario.Sleep(4 * time.Minute)
 		}
+		scenario.ExpectAtRest(t, x, 3)
+	})
+}
+
+// TestRecovery_RoutedDuringRemoval: a publisher has matched the route of a node just before its removal, and delivers afterwards.
+func TestRecovery_RoutedDuringRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 3, clustertest.Options{Latency: 5 * time.Millisecond})
+		c, _ := scenario.ConnectPair(x, 1, 3)
+		c.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "$share/g/b", QoS: 1}}})
+		scenario.Sleep(5 * time.Second)
+		n := x.Node(3)
+		var route router.HandoffSubscriber
+		n.Router.Members("", mqtt.Share{Name: "g", Filter: "b"}, func(s router.Subscriber) { route = s.(router.HandoffSubscriber) })
+		x.Node(1).Kill()
+		if err := x.Node(2).TakeOut(x.Node(1)); err != nil {
+			t.Fatal(err)
+		}
+		scenario.Sleep(time.Minute)
+
+		var b store.Batch
+		d, done := mqtt.Delivery{QoS: 1, Persistent: true}, make(chan error)
+		route.DeliverAdmitted(time.Now(), &mqtt.Message{Topic: "a", QoS: 1, Payload: []byte("first")}, d, &b)
+		route.DeliverViaHandoff(time.Now(), &mqtt.Message{Topic: "a", QoS: 1, Payload: []byte("second")}, d, &b)
+		n.Metrics.DeliveriesMade.Inc(2)
+		go b.Submit(n.Store, func(err error) { done <- err })
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		n.Balanced()
+		x.Node(1).Start()
+		scenario.Converge(x)
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)), "first", "second")
 		scenario.ExpectAtRest(t, x, 3)
 	})
 }
