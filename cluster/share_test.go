@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -277,6 +278,63 @@ func TestShare_CrashBetweenPages(t *testing.T) {
 			}
 			scenario.ExpectAtRest(t, x, 3)
 		})
+	}
+}
+
+// TestShare_LongQueueInPages: the many messages that a member has in memory are stored and passed on in small commits. The other member
+// gets each once, also after a crash between two of these.
+func TestShare_LongQueueInPages(t *testing.T) {
+	const count, size = 100, 100_000
+	for _, how := range []string{"close", "unsubscribe", "unsubscribe and close", "persistent"} {
+		for _, crash := range []bool{false, true} {
+			var node *clustertest.Node
+			var pages atomic.Int32
+			o := clustertest.Options{Disk: func(b *store.Batch) {
+				if b.Size() > count*size/3 {
+					t.Errorf("%s: a commit has %d bytes", how, b.Size())
+				}
+				if hasOp(b, store.Append, "other") && pages.Add(1) == 2 && crash {
+					node.Stall()
+				}
+			}}
+			scenario.ThreeNodes(t, fmt.Sprintf("%s, crash=%t", how, crash), o, func(t *testing.T, x *clustertest.Nodes) {
+				node = x.Node(1)
+				login := scenario.Persistent("c")
+				if how != "persistent" {
+					login.SessionExpiry, login.ReceiveMaximum = 0, 1
+				}
+				c, _ := node.Connect(login)
+				c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+				pub := scenario.Publisher(x, 1)
+				for _, p := range scenario.Numbers(count) {
+					scenario.PublishEach(t, pub, p+strings.Repeat(" ", size))
+					if how == "persistent" {
+						c.Receive()
+					}
+				}
+				offlineMember(x, 1, "other") // the group becomes durable
+				scenario.Quiesce()
+				if strings.HasPrefix(how, "unsubscribe") {
+					c.Send(&packet.Unsubscribe{PacketID: 7, Filters: []string{"$share/g/a"}})
+				}
+				switch how {
+				case "unsubscribe":
+					scenario.Quiesce()
+				case "persistent":
+					node.Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.AdministrativeAction, true)
+				}
+				c.Close()
+				if scenario.Quiesce(); crash {
+					node.Kill()
+					node.Start()
+				}
+				got := strings.Fields(strings.Join(scenario.ReceiveAll(t, scenario.Reconnect(t, node, scenario.Persistent("other"))), ""))
+				if slices.Sort(got); !slices.Equal(got, scenario.Distinct(scenario.Numbers(count))) || node.Registry.EndedBacklogs() > 0 {
+					t.Errorf("got %q; %d backlogs are left", got, node.Registry.EndedBacklogs())
+				}
+				scenario.ExpectAtRest(t, x, 3)
+			})
+		}
 	}
 }
 

@@ -144,7 +144,7 @@ func (in *reader) removeSubscription(cl *registry.Client, sent string, revoked b
 func (in *reader) endRemovals(cl *registry.Client, set *changeSet) {
 	cl.FinishSeries(&set.ended)
 	if len(set.groups) > 0 && cl.Session() == set.session {
-		set.unsent = cl.Removing(set.session.UnsentOf(set.groups, &in.batch.Store), &in.batch.Store)
+		set.unsent = cl.Leaving(set.session.UnsentOf(set.groups, &in.batch.Store), mqtt.DropSessionEnded, &in.batch.Store)
 	}
 }
 

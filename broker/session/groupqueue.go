@@ -1,6 +1,9 @@
 package session
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -17,13 +20,47 @@ func (s *State) GroupQueue() *mqtt.SessionKey {
 	return s.window.groupQueue
 }
 
-// OpenGroupQueue adds the creation of the GroupQueue to b, with the messages that the session already has. The caller submits b
-// before it releases the client's lock.
-func (s *State) OpenGroupQueue(key mqtt.SessionKey, b *store.Batch) {
+// commitBytes limits the messages of share groups that one commit stores or moves. A commit is in memory several times,
+// and all clients wait for it.
+const commitBytes = 2 << 20
+
+// CommitPage returns how many of the first items belong into one commit: at least one, if there are any.
+func CommitPage(items []mqtt.Queued) (n int) {
+	for bytes := 0; n < len(items) && bytes < commitBytes; n++ {
+		bytes += items[n].Message.Size() + inflightBytes
+	}
+	return n
+}
+
+// NumberRange selects the messages of a session with the numbers from First to Last, both inclusive.
+type NumberRange struct{ First, Last uint64 }
+
+// OpenGroupQueue adds the creation of the GroupQueue to b, and returns the messages that the session already has, in pages for
+// FillGroupQueue. The caller submits b before it releases the client's lock.
+func (s *State) OpenGroupQueue(key mqtt.SessionKey, b *store.Batch) (pages []NumberRange) {
 	ensure(&s.window).groupQueue = &key
 	b.AddSession(&store.Session{Key: key, Expiry: store.Forever})
+	var items []mqtt.Queued
+	s.eachOfGroup(func(it mqtt.Queued) { items = append(items, it) })
+	slices.SortFunc(items, func(x, y mqtt.Queued) int { return cmp.Compare(x.Number, y.Number) })
+	for len(items) > 0 {
+		n := CommitPage(items)
+		pages, items = append(pages, NumberRange{items[0].Number, items[n-1].Number}), items[n:]
+	}
+	return pages
+}
+
+// FillGroupQueue adds the messages of a page that the session still has to b. The caller submits b before it releases the client's lock.
+func (s *State) FillGroupQueue(page NumberRange, b *store.Batch) {
 	s.eachOfGroup(func(it mqtt.Queued) {
-		b.Add(store.Op{Kind: store.Append, Key: key, Entry: store.Entry{Queued: it}})
+		if page.First <= it.Number && it.Number <= page.Last {
+			b.Add(store.Op{Kind: store.Append, Key: *s.GroupQueue(), Entry: store.Entry{Queued: it}})
+		}
+	})
+	s.window.each(func(f *inflight) {
+		if f.step == stepAssigning && page.First <= f.item.Number && f.item.Number <= page.Last { // its own Assign may have found no entry
+			s.putIdentifier(f, b)
+		}
 	})
 }
 

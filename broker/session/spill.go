@@ -90,10 +90,12 @@ func (s *State) Pinned(l queue.Limits, size func(*mqtt.Message) int) (n int) {
 }
 
 // takeSpilled removes the placeholders of messages that return to their share groups, and returns their numbers in ascending order.
+// If the window is too large for one commit, it does the same with all such messages that the store has.
 func (s *State) takeSpilled() (numbers []uint64) {
 	var ids []uint16
 	s.window.each(func(f *inflight) {
-		if f.spilled && f.returnsToGroup() {
+		large := s.stored && s.window.bytes > commitBytes && !f.item.Ticket.Pending()
+		if (f.spilled || large) && f.returnsToGroup() {
 			ids, numbers = append(ids, f.id()), append(numbers, f.item.Number)
 		}
 	})

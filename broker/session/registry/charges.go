@@ -20,6 +20,7 @@ type pools struct {
 	short  *ledger.Pool // the first shortQueue messages of each stored session
 	pinned *ledger.Pool // memory that CountUsers has measured
 
+	leaving  *ledger.Pool // see leaving
 	retained *ledger.Pool // memory of the sessions that receive retained messages, see Client.reserveRetained
 }
 
@@ -44,6 +45,7 @@ func (r *Registry) openPools() {
 		queues:   open(ledger.Budget{Name: "queues", Resource: ledger.Disk, TenantLimit: r.maxQueued, Migrates: true}),
 		short:    open(ledger.Budget{Name: "queues.short", Resource: ledger.Disk}),
 		pinned:   open(ledger.Budget{Name: "queues.pinned", Resource: ledger.Memory, Separate: true}),
+		leaving:  open(ledger.Budget{Name: "queues.leaving", Resource: ledger.Memory}),
 		retained: open(ledger.Budget{Name: "queues.retained", Resource: ledger.Memory, Separate: true}),
 		overflow: open(ledger.Budget{Name: "queues.overflow", Resource: ledger.Disk,
 			Limit: func() int64 {

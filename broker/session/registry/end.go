@@ -37,7 +37,7 @@ func (c *Client) drop(f *followUp, b *store.Batch) {
 	f.unread = c.st.TakeBacklog()
 	c.st.End(func(it mqtt.Queued) { f.dropped = append(f.dropped, it) },
 		func(it mqtt.Queued) { f.moved = append(f.moved, it) })
-	c.closeGroupQueue(b)
+	f.moved = c.leaveGroups(f.moved, b)
 	c.st.Expiry = 0
 	c.st.PutRecord(b, true)
 }

@@ -148,18 +148,23 @@ func (r *Registry) passOnEnded(x *endedBacklog, count func(messages int)) bool {
 	return false
 }
 
+// reserveEndedPage waits until a mountpoint may pass on a page of messages that belong to no session.
+func (r *Registry) reserveEndedPage(mountpoint string) (release func()) {
+	ending := r.ending
+	if a := r.Tenants.Of(mountpoint); a != nil {
+		ending = a.Ending
+	}
+	ending.Lock()
+	return ending.Unlock
+}
+
 // passEndedPage handles the next page for passOnEnded and returns how many messages have left, or sets x.awaited.
 func (r *Registry) passEndedPage(c *Client, x *endedBacklog) (int, error) {
 	full := func(share *mqtt.Share) bool { return r.groupIsFull(x.Session.Mountpoint, *share) }
 	if x.awaited != nil && full(x.awaited) { // which may be slow, and must not hold up other groups
 		return 0, r.Store.Refuses(false)
 	}
-	ending := r.ending
-	if a := r.Tenants.Of(x.Session.Mountpoint); a != nil {
-		ending = a.Ending
-	}
-	ending.Lock()
-	defer ending.Unlock()
+	defer r.reserveEndedPage(x.Session.Mountpoint)()
 	if r.isClosed() {
 		return 0, context.Canceled
 	}
@@ -214,7 +219,7 @@ func (r *Registry) commitEndedPage(c *Client, x *endedBacklog, page, shared []mq
 	}
 	if n == 0 {
 		x.awaited = page[0].Delivery.Share
-	} else if len(x.Backlog.Gone) == 0 { // else the record may be large
+	} else if len(x.Backlog.Gone) == 0 && len(x.Backlog.Spilled) <= session.LoadPage { // else the record may be large
 		x.save(&b) // for the charge after a restart
 	}
 	done := make(chan error, 1)

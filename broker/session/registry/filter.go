@@ -5,6 +5,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
+	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -98,15 +99,23 @@ func (c *Client) AwaitRewrite() {
 // Refused gives messages of share groups that the client may not receive to other members, see session.Drop.ForOtherMember.
 // Called without any lock.
 func (c *Client) Refused(now time.Time, items []mqtt.Queued) {
-	var b store.Batch
-	c.Lock()
-	for _, it := range items {
-		if !c.dead {
-			c.st.Complete(it, &b)
+	for len(items) > 0 {
+		var b store.Batch
+		c.Lock()
+		page := items
+		if c.dead || c.st.Recorded() {
+			page = items[:session.CommitPage(items)]
 		}
+		items = items[len(page):]
+		if !c.dead {
+			for _, it := range page {
+				c.st.Complete(it, &b)
+			}
+			page = c.Leaving(page, mqtt.DropNoPermission, &b)
+		}
+		c.Unlock()
+		flush := c.reg.HandOverOrDrop(now, c, page, mqtt.DropNoPermission, &b)
+		c.reg.commit(&b, nil)
+		flush()
 	}
-	c.Unlock()
-	flush := c.reg.HandOverOrDrop(now, c, items, mqtt.DropNoPermission, &b)
-	c.reg.commit(&b, nil)
-	flush()
 }

@@ -49,15 +49,38 @@ func (c *Client) openGroupQueue() {
 	x := &endedBacklog{Session: c.key, Backlog: session.Backlog{Messages: math.MaxInt32, Before: math.MaxUint64, Shared: true, Inflight: true}}
 	c.reg.addEnded(x)
 	b := store.Batch{Sync: true}
-	c.st.OpenGroupQueue(x.queue(), &b)
+	pages := c.st.OpenGroupQueue(x.queue(), &b)
+	if len(pages) > 0 && !c.reg.Tenants.Of(c.key.Mountpoint).Overcommitted(0) {
+		c.st.FillGroupQueue(pages[0], &b)
+		pages = pages[1:]
+	}
+	if len(pages) > 0 {
+		go c.fillGroupQueue(c.st, pages)
+	}
 	x.save(&b)
 	c.reg.commit(&b, nil)
 }
 
-// closeGroupQueue adds the deletion of that queue to b, which gives its messages to other members. Called with the lock held.
-func (c *Client) closeGroupQueue(b *store.Batch) {
-	if key := c.st.GroupQueue(); key != nil {
-		c.reg.deleteEnded(&endedBacklog{name: strings.TrimPrefix(key.ClientID, store.BacklogPrefix)}, b)
+// fillGroupQueue stores the pages that OpenGroupQueue has left, one commit at a time. Called without any lock.
+func (c *Client) fillGroupQueue(st *session.State, pages []session.NumberRange) {
+	for _, page := range pages {
+		release := c.reg.reserveEndedPage(c.key.Mountpoint)
+		b, done := store.Batch{Sync: true}, make(chan error, 1)
+		c.Lock()
+		if c.st == st && !c.dead && !c.reg.isClosed() {
+			st.FillGroupQueue(page, &b)
+		}
+		c.reg.commit(&b, func(err error) { done <- err })
+		c.Unlock()
+		<-done // after an error the messages are only in memory, as before
+		release()
+	}
+}
+
+// deleteGroupQueue adds the deletion of a GroupQueue, if not nil, to b, which gives its last messages to other members.
+func (r *Registry) deleteGroupQueue(key *mqtt.SessionKey, b *store.Batch) {
+	if key != nil {
+		r.deleteEnded(&endedBacklog{name: strings.TrimPrefix(key.ClientID, store.BacklogPrefix)}, b)
 	}
 }
 

@@ -108,6 +108,7 @@ type Registry struct {
 	ending    tenancy.Semaphore // tenancy.Account.Ending for all other mountpoints
 	backlogs  groupBacklogs
 	ended     sync.Map      // of struct{}, by the name of each endedBacklog that is being passed on
+	leaving   sync.Map      // the latest *leaving of a *session.State, until it is complete
 	closed    chan struct{} // closed by Close
 	close     sync.Once
 }

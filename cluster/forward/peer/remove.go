@@ -60,6 +60,9 @@ func (p *Peer) Remove(last *store.Batch, take func(m *mqtt.Message, to Address, 
 	p.redirectLate()
 }
 
+// redirectBytes is the size of the messages at which a commit of redirect ends.
+const redirectBytes = 2 << 20
+
 // redirect finds new receivers for messages, in order, and waits for the commits.
 func (p *Peer) redirect(list []item) {
 	now := time.Now()
@@ -67,8 +70,10 @@ func (p *Peer) redirect(list []item) {
 		b := router.Batch{Store: store.Batch{Admitted: true}} // it removes as much as it adds
 		var flushes []func()
 		var late []*outgoing
-		for count := 0; len(list) > 0 && count < maxBatch && len(b.Store.Ops) < turnDeliveries; count, list = count+1, list[1:] {
+		bytes := 0
+		for count := 0; len(list) > 0 && count < maxBatch && bytes < redirectBytes && len(b.Store.Ops) < turnDeliveries; count, list = count+1, list[1:] {
 			x := list[0]
+			bytes += x.Message.m.Size()
 			if x.Seq == 0 {
 				late = append(late, x.Message)
 			} else {

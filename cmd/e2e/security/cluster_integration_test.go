@@ -21,6 +21,7 @@ func TestAcceptance_ResourcesOfCluster(t *testing.T) {
 	t.Run("retained", func(t *testing.T) { floodCluster(t, largestMessages(true)) })
 	t.Run("queued", func(t *testing.T) { floodCluster(t, largestMessages(false)) })
 	t.Run("token rules", func(t *testing.T) { floodCluster(t, changingTokens) })
+	t.Run("leaving members", func(t *testing.T) { floodCluster(t, leavingMembers) })
 }
 
 // clusterFlood starts the clients of the greedy tenant in floods.
@@ -102,4 +103,22 @@ func changingTokens(x *e2etest.Cluster, acme *tenant, floods *sync.WaitGroup) {
 			}
 		})
 	}
+}
+
+// leavingMembers fills the queue of a clean member of a share group, which then leaves it to a persistent one.
+func leavingMembers(_ *e2etest.Cluster, acme *tenant, floods *sync.WaitGroup) {
+	floods.Go(func() {
+		publisher := acme.client()
+		for round := range 4 {
+			member, name := acme.client(), fmt.Sprint("t", round)
+			acme.check(member.subscribe("$share/g/" + name))
+			go member.discard()
+			for range 500 {
+				acme.check(publisher.publish(name, noise[:largePayload], false))
+			}
+			away, err := acme.connect(packet.Connect{SessionExpiry: 3600})
+			acme.check(err)
+			acme.check(cmp.Or(away.subscribe("$share/g/"+name), away.Close(), member.Close()))
+		}
+	})
 }
