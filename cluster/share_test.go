@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -284,23 +285,29 @@ func TestShare_CrashBetweenPages(t *testing.T) {
 // TestShare_LongQueueInPages: the many messages that a member has in memory are stored and passed on in small commits. The other member
 // gets each once, also after a crash between two of these.
 func TestShare_LongQueueInPages(t *testing.T) {
-	const count, size = 100, 100_000
-	for _, how := range []string{"close", "unsubscribe", "unsubscribe and close", "persistent"} {
+	const count, size = 120, 100_000
+	for _, how := range []string{"close", "unsubscribe", "unsubscribe and close", "persistent", "lifo", "unsubscribe, lifo"} {
 		for _, crash := range []bool{false, true} {
 			var node *clustertest.Node
 			var pages atomic.Int32
 			o := clustertest.Options{Disk: func(b *store.Batch) {
-				if b.Size() > count*size/3 {
+				if b.Size() > count*size*2/3 {
 					t.Errorf("%s: a commit has %d bytes", how, b.Size())
 				}
 				if hasOp(b, store.Append, "other") && pages.Add(1) == 2 && crash {
 					node.Stall()
 				}
 			}}
+			lifo := strings.HasSuffix(how, "lifo") // the queue of a persistent session stays in memory
+			if lifo {
+				o.Set = []string{"queue_type=lifo"}
+			}
 			scenario.ThreeNodes(t, fmt.Sprintf("%s, crash=%t", how, crash), o, func(t *testing.T, x *clustertest.Nodes) {
 				node = x.Node(1)
 				login := scenario.Persistent("c")
-				if how != "persistent" {
+				if lifo {
+					login.ReceiveMaximum = 1
+				} else if how != "persistent" {
 					login.SessionExpiry, login.ReceiveMaximum = 0, 1
 				}
 				c, _ := node.Connect(login)
@@ -317,16 +324,17 @@ func TestShare_LongQueueInPages(t *testing.T) {
 				if strings.HasPrefix(how, "unsubscribe") {
 					c.Send(&packet.Unsubscribe{PacketID: 7, Filters: []string{"$share/g/a"}})
 				}
-				switch how {
-				case "unsubscribe":
+				if how != "unsubscribe and close" {
 					scenario.Quiesce()
-				case "persistent":
+				}
+				if login.SessionExpiry > 0 {
 					node.Registry.Disconnect(time.Now(), mqtt.SessionKey{ClientID: "c"}, mqtt.AdministrativeAction, true)
 				}
 				c.Close()
 				if scenario.Quiesce(); crash {
 					node.Kill()
 					node.Start()
+					node.Connect(scenario.CleanStart) // the end of the session may not have been committed
 				}
 				got := strings.Fields(strings.Join(scenario.ReceiveAll(t, scenario.Reconnect(t, node, scenario.Persistent("other"))), ""))
 				if slices.Sort(got); !slices.Equal(got, scenario.Distinct(scenario.Numbers(count))) || node.Registry.EndedBacklogs() > 0 {
@@ -336,6 +344,27 @@ func TestShare_LongQueueInPages(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestShare_LongQueueAtStop: a node that stops first passes on what its clean member holds.
+func TestShare_LongQueueAtStop(t *testing.T) {
+	slow := func(b *store.Batch) {
+		if b.Size() > 1<<20 {
+			timetest.Sleep(300 * time.Millisecond)
+		}
+	}
+	scenario.ThreeNodes(t, "stop", clustertest.Options{Disk: slow}, func(t *testing.T, x *clustertest.Nodes) {
+		c, _ := x.Node(1).Connect(packet.Connect{Version: mqtt.V5, ClientID: "c", CleanStart: true, ReceiveMaximum: 1})
+		c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		scenario.PublishEach(t, scenario.Publisher(x, 1), slices.Repeat([]string{strings.Repeat("x", 100_000)}, 100)...)
+		other, _ := x.Node(2).Connect(packet.Connect{Version: mqtt.V5, ClientID: "other", CleanStart: true, ReceiveMaximum: 1})
+		other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		x.Node(1).Stop()
+		x.Node(1).Start() // for its handoff queue
+		if got := scenario.ReceiveAll(t, other); len(got) != 100 {
+			t.Errorf("got %d messages", len(got))
+		}
+	})
 }
 
 // TestShare_LastMemberRejoins: messages that wait for a removed node stay for the only member of their group.

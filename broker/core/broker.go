@@ -440,6 +440,7 @@ func (b *Broker) stop(limit time.Duration, end func(now time.Time)) error {
 		b.Server.WaitResponses(min(maxLinger, limit/4))
 		b.closeEngine(limit / 2)
 		b.Server.Wait()
+		b.Registry.AwaitLeaving(now.Add(limit * 3 / 4))
 		close(b.stopping)
 		b.background.Wait()
 		b.Registry.Close()

@@ -159,7 +159,7 @@ type Backlog struct {
 	Inflight      bool                // entries that are in flight with QoS 1 count too
 	Gone          map[uint64]struct{} // see Removed
 	Gap           *Gap                // a page of it may be in the store already; the other node still has that page
-	// Spilled has the ascending numbers of further entries, wherever they are: messages in flight that return to their share groups.
+	// Spilled has the ascending numbers of further entries, wherever they are: messages that return to their share groups.
 	Spilled []uint64 `json:",omitempty"`
 }
 

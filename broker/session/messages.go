@@ -108,7 +108,7 @@ func (s *State) accept(id uint16) {
 }
 
 // Unsent removes and returns the messages for share groups that were never sent: those of one
-// group, or of all if of is nil. Their completion goes into b.
+// group, or of all if of is nil. Their completion goes into b. Of a LongQueue it takes only the oldest ones.
 func (s *State) Unsent(of *mqtt.Share, b *store.Batch) []mqtt.Queued {
 	return s.unsent(func(g *mqtt.Share) bool { return of == nil || *g == *of }, b)
 }
@@ -143,8 +143,21 @@ func (s *State) unsent(selects func(*mqtt.Share) bool, b *store.Batch) []mqtt.Qu
 	if !found {
 		return nil
 	}
-	return s.Remove(mine, b)
+	if !s.LongQueue() {
+		return s.Remove(mine, b)
+	}
+	bytes := 0
+	return s.Remove(func(it mqtt.Queued) bool {
+		takes := bytes < commitBytes && mine(it)
+		if takes {
+			bytes += it.Message.Size()
+		}
+		return takes
+	}, b)
 }
+
+// LongQueue reports whether a stored session has more in memory than one commit should move. That happens if its queue does not spill.
+func (s *State) LongQueue() bool { return s.stored && s.Queue.Bytes() > residentBytes+commitBytes }
 
 // GiveBack returns messages that Unsent has removed to their places in the queue, and takes their
 // completion out of b, which must not be committed yet. It returns the messages that it cannot

@@ -90,7 +90,7 @@ func (s *State) Pinned(l queue.Limits, size func(*mqtt.Message) int) (n int) {
 }
 
 // takeSpilled removes the placeholders of messages that return to their share groups, and returns their numbers in ascending order.
-// If the window is too large for one commit, it does the same with all such messages that the store has.
+// If the window or the queue is too large for one commit, it does the same with all such messages that the store has.
 func (s *State) takeSpilled() (numbers []uint64) {
 	var ids []uint16
 	s.window.each(func(f *inflight) {
@@ -101,6 +101,14 @@ func (s *State) takeSpilled() (numbers []uint64) {
 	})
 	for _, id := range ids {
 		s.window.done(s.window.find(id))
+	}
+	if s.LongQueue() {
+		stored := func(it mqtt.Queued) bool {
+			return it.Delivery.Share != nil && it.Delivery.QoS > mqtt.AtMostOnce && !it.Ticket.Pending()
+		}
+		for _, it := range s.Remove(stored, new(store.Batch)) {
+			numbers = append(numbers, it.Number)
+		}
 	}
 	slices.Sort(numbers)
 	return numbers

@@ -26,6 +26,7 @@ func (r *runner) queueRetained(ctx context.Context) error {
 	before, initial := r.claim().Retained, r.node.Spool(r.service()+initialSuffix)
 	var filters []string
 	var page []*mqtt.Message
+	size := 0
 	for i := range r.topics {
 		t := &r.topics[i]
 		if !t.Out || !t.Retain {
@@ -40,12 +41,12 @@ func (r *runner) queueRetained(ctx context.Context) error {
 			if first, _ := matchOut(r.topics, m.Topic); first != t || !r.accept(m) {
 				continue
 			}
-			page = append(page, m)
-			if len(page) == initialPage {
+			page, size = append(page, m), size+m.Size()
+			if len(page) == initialPage || size >= r.pageBytes() {
 				if err := errors.Join(ctx.Err(), initial.Append(page...)); err != nil {
 					return err
 				}
-				page = nil
+				page, size = nil, 0
 			}
 		}
 	}

@@ -357,7 +357,8 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 		return
 	}
 	work.wentOffline, work.reason = true, mqtt.DropQueueFull
-	work.postponed = r.Tenants.Of(c.key.Mountpoint).FarBehind() && c.st.HoldsForGroup() // b must not wait: it has the session's record
+	// b must not wait: it has the session's record.
+	work.postponed = (r.Tenants.Of(c.key.Mountpoint).FarBehind() || c.st.LongQueue()) && c.st.HoldsForGroup()
 	if !work.postponed {
 		work.moved = c.Removing(c.st.Unsent(nil, b), b)
 	}

@@ -235,10 +235,10 @@ func (r *Registry) groupIsFull(mountpoint string, group mqtt.Share) bool {
 	return connected && !ready
 }
 
-// EndedBacklogs returns the number of stored queues that have messages for share groups and belong to no persistent session.
+// EndedBacklogs returns the number of queues that have messages for share groups and belong to no persistent session.
 func (r *Registry) EndedBacklogs() (n int) {
 	for range r.ended.Range {
 		n++
 	}
-	return n
+	return n + int(r.leavings.Load())
 }

@@ -6,12 +6,13 @@ import (
 
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
 // leaving has messages of share groups that leave a session without a record, and are too many for one commit. Each stays in the session's
-// GroupQueue until the commit that gives it to another member. A stored session needs none of this, because its long queue is a backlog.
+// GroupQueue until the commit that gives it to another member. A stored session keeps such messages itself until PassOn takes them.
 //
 // Spec: MQTT 5.0 §4.8.2.
 type leaving struct {
@@ -71,7 +72,9 @@ func (c *Client) startLeaving(x *leaving, b *store.Batch) {
 	}
 	x.done = make(chan struct{})
 	previous, _ := r.leaving.Swap(st, x)
+	r.leavings.Add(1)
 	run := func() {
+		defer r.leavings.Add(-1)
 		defer close(x.done)
 		defer memory.Close()
 		if p, ok := previous.(*leaving); ok {
@@ -121,4 +124,14 @@ func (r *Registry) passLeavingPage(x *leaving) (bytes int64) {
 	flush()
 	x.failed = <-done != nil
 	return bytes
+}
+
+// AwaitLeaving waits until the messages that share groups take back from sessions without a record are passed on, or until a deadline.
+// Call it before Close, because the store may not have them.
+func (r *Registry) AwaitLeaving(deadline time.Time) {
+	for r.leavings.Load() > 0 && time.Now().Before(deadline) {
+		if !retry.SleepUnless(r.closed, 10*time.Millisecond) {
+			return
+		}
+	}
 }

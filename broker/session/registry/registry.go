@@ -109,6 +109,7 @@ type Registry struct {
 	backlogs  groupBacklogs
 	ended     sync.Map      // of struct{}, by the name of each endedBacklog that is being passed on
 	leaving   sync.Map      // the latest *leaving of a *session.State, until it is complete
+	leavings  atomic.Int64  // how many are not complete
 	closed    chan struct{} // closed by Close
 	close     sync.Once
 }

@@ -196,7 +196,7 @@ func (p *passes) take(key passKey) passKind {
 //
 // Spec: MQTT 5.0 §4.8.2.
 func (c *Client) PassOn(share mqtt.Share, permanently bool) {
-	if _, ok := c.sharedBacklog(share, permanently); !ok && (permanently || !c.keepsUnsent(share)) {
+	if _, ok := c.sharedBacklog(share, permanently); !ok && !c.keepsUnsent(share, permanently) {
 		return
 	}
 	p, key, x := &c.reg.passes, passKey{c, share}, passToConnected
@@ -245,11 +245,11 @@ func (c *Client) sharedBacklog(share mqtt.Share, permanently bool) (l session.Ba
 	return l, l.Shared && l.Messages > 0
 }
 
-// keepsUnsent reports whether an offline client has messages in memory that other members of a share group may take.
-func (c *Client) keepsUnsent(share mqtt.Share) bool {
+// keepsUnsent reports whether the client has messages in memory that other members of a share group may take.
+func (c *Client) keepsUnsent(share mqtt.Share, permanently bool) bool {
 	c.Lock()
 	defer c.Unlock()
-	return c.mayPassOn(share, false) && c.st.HasUnsent(share)
+	return c.mayPassOn(share, permanently) && c.st.HasUnsent(share)
 }
 
 // mayPassOn reports whether the messages of a share group may leave the session: permanently as long as it is no member, and otherwise
@@ -269,7 +269,7 @@ func (c *Client) mayPassOn(share mqtt.Share, permanently bool) bool {
 func (c *Client) passOn(x *pass) (more bool) {
 	r, share, permanently := c.reg, x.key.share, x.kind == passPermanently
 	l, ok := c.sharedBacklog(share, permanently)
-	resident := !permanently && c.keepsUnsent(share)
+	resident := !permanently && c.keepsUnsent(share, false)
 	if !ok && !permanently && !resident || r.isClosed() {
 		return false
 	}
@@ -304,10 +304,7 @@ func (c *Client) passOn(x *pass) (more bool) {
 		page, _ = r.firstPage(c.key, l) // unreadable messages stay in the session
 	}
 	if page == nil {
-		if permanently {
-			c.passLoaded(share)
-		}
-		return false
+		return permanently && c.passLoaded(share)
 	}
 	moved, left, err := c.passPage(page, share, permanently)
 	if moved == 0 || left == 0 { // otherwise the members were full
@@ -396,8 +393,8 @@ func (c *Client) removed(b *store.Batch) (n int) {
 }
 
 // passLoaded ends a pass for a group that the session has left. It redistributes the messages that the connection has meanwhile read
-// from the backlog, and not sent.
-func (c *Client) passLoaded(share mqtt.Share) {
+// from the backlog, and not sent, or a page of a long queue in memory. It reports whether more may follow.
+func (c *Client) passLoaded(share mqtt.Share) (more bool) {
 	c.awaitCommits()
 	var b store.Batch
 	var unsent []mqtt.Queued
@@ -406,13 +403,15 @@ func (c *Client) passLoaded(share mqtt.Share) {
 		unsent = c.Removing(c.st.Unsent(&share, &b), &b)
 	}
 	c.Unlock()
-	if len(unsent) > 0 {
-		now := time.Now()
-		flush := c.reg.HandOver(now, c, true, unsent, &b)
-		c.reg.commit(&b, nil)
-		flush()
-		c.Flush(now) // its other messages may be read now
+	if len(unsent) == 0 {
+		return false
 	}
+	now, done := time.Now(), make(chan error, 1)
+	flush := c.reg.HandOver(now, c, true, unsent, &b)
+	c.reg.commit(&b, func(err error) { done <- err })
+	flush()
+	c.Flush(now) // its other messages may be read now
+	return c.keepsUnsent(share, true) && <-done == nil
 }
 
 // passPage redistributes the messages of a share group in a page of the backlog, and waits for the commit. It returns how

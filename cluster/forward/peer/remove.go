@@ -60,9 +60,6 @@ func (p *Peer) Remove(last *store.Batch, take func(m *mqtt.Message, to Address, 
 	p.redirectLate()
 }
 
-// redirectBytes is the size of the messages at which a commit of redirect ends.
-const redirectBytes = 2 << 20
-
 // redirect finds new receivers for messages, in order, and waits for the commits.
 func (p *Peer) redirect(list []item) {
 	now := time.Now()
@@ -71,7 +68,7 @@ func (p *Peer) redirect(list []item) {
 		var flushes []func()
 		var late []*outgoing
 		bytes := 0
-		for count := 0; len(list) > 0 && count < maxBatch && bytes < redirectBytes && len(b.Store.Ops) < turnDeliveries; count, list = count+1, list[1:] {
+		for count := 0; len(list) > 0 && count < maxBatch && bytes < commitBytes && len(b.Store.Ops) < turnDeliveries; count, list = count+1, list[1:] {
 			x := list[0]
 			bytes += x.Message.m.Size()
 			if x.Seq == 0 {
@@ -113,8 +110,13 @@ func (p *Peer) redirect(list []item) {
 // pushLate takes a message of QoS 1 or 2 from a sender that had found the peer before it was removed. There is no handoff queue any
 // longer, so b waits until the message has been redirected. Called with the lock held.
 func (p *Peer) pushLate(x *outgoing, b *store.Batch) {
-	x.awaited = b.AddDependency()
-	context.AfterFunc(p.node.Context, func() { x.release(context.Canceled) }) // a node that stops starts no goroutine
+	done := b.AddDependency()
+	stop := context.AfterFunc(p.node.Context, func() { done(context.Canceled) }) // a node that stops starts no goroutine
+	x.awaited = func(err error) {
+		if stop() {
+			done(err)
+		}
+	}
 	r := p.removal
 	r.late = append(r.late, item{Message: x})
 	if !r.busy {

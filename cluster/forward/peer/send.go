@@ -334,9 +334,21 @@ func (p *Peer) spill(ch *channel, logs, dropped []item) {
 		p.node.Drop(x.Message.m, mqtt.DropLinkFull)
 		x.Message.release(nil)
 	}
-	if len(logs) == 0 {
-		return
+	for len(logs) > 0 {
+		n := 0
+		for bytes := 0; n < len(logs) && bytes < commitBytes; n++ {
+			bytes += logs[n].Size
+		}
+		p.spillPage(ch, logs[:n])
+		logs = logs[n:]
 	}
+}
+
+// commitBytes is the size of the messages at which a commit for the handoff queue ends.
+const commitBytes = 2 << 20
+
+// spillPage is spill for one commit.
+func (p *Peer) spillPage(ch *channel, logs []item) {
 	// The publishers' own batches are committed. A refusal would make them repeat all their messages, also those of QoS 2.
 	b := store.Batch{Admitted: slices.ContainsFunc(logs, func(x item) bool { return x.Message.admitted })}
 	p.mu.Lock()
