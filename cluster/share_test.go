@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
-	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -348,17 +347,13 @@ func TestShare_LongQueueInPages(t *testing.T) {
 
 // TestShare_LongQueueAtStop: a node that stops first passes on what its clean member holds.
 func TestShare_LongQueueAtStop(t *testing.T) {
-	slow := func(b *store.Batch) {
-		if b.Size() > 1<<20 {
-			timetest.Sleep(300 * time.Millisecond)
-		}
-	}
-	scenario.ThreeNodes(t, "stop", clustertest.Options{Disk: slow}, func(t *testing.T, x *clustertest.Nodes) {
+	scenario.ThreeNodes(t, "stop", clustertest.Options{DiskLatency: time.Millisecond}, func(t *testing.T, x *clustertest.Nodes) {
 		c, _ := x.Node(1).Connect(packet.Connect{Version: mqtt.V5, ClientID: "c", CleanStart: true, ReceiveMaximum: 1})
 		c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
 		scenario.PublishEach(t, scenario.Publisher(x, 1), slices.Repeat([]string{strings.Repeat("x", 100_000)}, 100)...)
 		other, _ := x.Node(2).Connect(packet.Connect{Version: mqtt.V5, ClientID: "other", CleanStart: true, ReceiveMaximum: 1})
 		other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		x.Node(1).LimitDisk(4 << 20)
 		x.Node(1).Stop()
 		x.Node(1).Start() // for its handoff queue
 		if got := scenario.ReceiveAll(t, other); len(got) != 100 {

@@ -304,7 +304,7 @@ func (e *Entry) Remove() {
 func (e *Entry) Evicted() bool { return e != nil && e.evicted.Load() }
 
 // Context returns a child of parent that ends when the connection is evicted, so that the limits also
-// bound the work for connections. Call it once, with a parent that cannot be canceled.
+// bound the work for connections. Only the result of the last call ends. The parent must be one that cannot be canceled.
 func (e *Entry) Context(parent context.Context) context.Context {
 	if e == nil {
 		return parent

@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -22,12 +23,14 @@ type handshake struct {
 	peer      Peer
 	since     time.Time // of peer, which the goroutine changes
 	settings  *settings
-	cancelled chan struct{} // closed by cancel
+	cancelled <-chan struct{} // closed by stop, and when the guard evicts the connection
+	stop      context.CancelFunc
 
-	limit Refusal      // result of setRemote
-	input int          // bytes so far
-	hold  *ledger.Hold // nil while they are few
-	place *ledger.Hold // of Memory.Admit; may be nil
+	limit    Refusal      // result of setRemote
+	input    int          // bytes so far
+	hasHello bool         // the ClientHello is parsed
+	hold     *ledger.Hold // nil while they are few
+	place    *ledger.Hold // of Memory.Admit; may be nil
 
 	mu    sync.Mutex // guards ended, reason and the connection's deadlines; no other lock is taken under it
 	ended bool
@@ -75,7 +78,8 @@ func (l *Listener) admit(c net.Conn) {
 		l.accept(base, p)
 		return
 	}
-	e := &handshake{listener: l, base: base, conn: base, peer: p, since: p.Since, settings: now, cancelled: make(chan struct{})}
+	ctx, stop := context.WithCancel(base.GuardEntry().Context(context.Background()))
+	e := &handshake{listener: l, base: base, conn: base, peer: p, since: p.Since, settings: now, cancelled: ctx.Done(), stop: stop}
 	fits := true
 	if l.spec.Memory != nil {
 		e.place, fits = l.spec.Memory.Admit()
@@ -177,7 +181,7 @@ func (e *handshake) unwrap() (err error) {
 
 // cancel ends the handshake. Admitted as the reason means that the listener closes. Called once.
 func (e *handshake) cancel(why Refusal) {
-	close(e.cancelled)
+	e.stop()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.ended, e.why = true, why

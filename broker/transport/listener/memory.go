@@ -45,8 +45,15 @@ func (e *handshake) received(n int) error {
 	return nil
 }
 
+// maxGuardedHello limits a ClientHello for HTTPS, in bytes. It can take ten times as much once it is parsed, and must fit into what
+// portguard.HTTPLimits assumes for a connection.
+const maxGuardedHello = 16 << 10
+
 // receivedTLS is received for a TLS handshake.
 func (e *handshake) receivedTLS(n int) error {
+	if !e.hasHello && e.listener.guard != nil && e.input+n > maxGuardedHello {
+		return fmt.Errorf("the ClientHello has more than %d bytes", maxGuardedHello)
+	}
 	if e.input+n > maxTLSInput {
 		return fmt.Errorf("the client has sent more than %d bytes in the handshake; it should send fewer certificates", maxTLSInput)
 	}

@@ -75,6 +75,7 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	limit := e.peer.Since.Add(s.timeout)
 	from.gate, from.received = e.listener.spec.Gate, e.receivedTLS
 	from.acquire = func(g *Gate) error {
+		e.hasHello = true
 		from.releaseSlot()
 		waited, err := g.acquire(s.timeout, e.cancelled)
 		if err == nil {

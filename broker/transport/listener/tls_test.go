@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/limits/portguard"
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 	"github.com/lunemq/lunemq/conf/value"
 )
@@ -541,3 +542,33 @@ func TestOpenWeb_TLS(t *testing.T) {
 }
 
 func clientHandshake(nc net.Conn, c *tls.Config) error { return tls.Client(nc, c).Handshake() }
+
+// TestOpenWeb_HandshakeFlood: a handshake stops waiting for a slot when its connection is evicted, and a huge ClientHello does not wait at all.
+func TestOpenWeb_HandshakeFlood(t *testing.T) {
+	ca, gate := certtest.NewCA(t, "authority"), newGate(1)
+	p := ca.Issue(t, "web", nil)
+	s := Spec{Name: "https.test", Gate: gate, Guard: &portguard.Limits{Evictable: 1},
+		TLS: &TLS{CertFile: p.CertFile, KeyFile: p.KeyFile, Versions: []string{"tlsv1.3"}, HandshakeTimeout: time.Hour}}
+	s.Address.Host = "127.0.0.1"
+	w, err := OpenWeb(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	gate.slots <- struct{}{}
+	failed := make(chan error, 2)
+	dial := func(c *tls.Config) {
+		_, err := tls.Dial("tcp", w.Addr().String(), c)
+		failed <- err
+	}
+	go dial(ca.Client())
+	if !timetest.Until(patience, func() bool { return gate.Waiting() == 1 }) {
+		t.Fatal("the handshake does not wait")
+	}
+	large := ca.Client()
+	large.NextProtos = slices.Repeat([]string{strings.Repeat("p", 200)}, 100)
+	go dial(large)
+	if next(t, failed) == nil || next(t, failed) == nil || !timetest.Until(patience, func() bool { return gate.Waiting() == 0 }) {
+		t.Errorf("%d handshakes wait", gate.Waiting())
+	}
+}
