@@ -94,7 +94,7 @@ func (c *core) load(id membership.Node, mark []byte, fresh uint64) (*group, erro
 		ElectionTick: c.failover, HeartbeatTick: heartbeat,
 		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
 		AsyncStorageWrites: true, // committed entries are applied only when they are on this disk
-		MaxSizePerMsg:      maxEntry, MaxCommittedSizePerReady: 4 * maxEntry, MaxInflightMsgs: 16, MaxInflightBytes: 16 * maxEntry,
+		MaxSizePerMsg:      maxEntry, MaxCommittedSizePerReady: 4 * maxEntry, MaxInflightMsgs: 16, MaxInflightBytes: maxInflight,
 	})
 	return g, err
 }

@@ -18,6 +18,11 @@ import (
 const (
 	maxEntry  = 1 << 20 // an entry, unless one proposal is longer
 	maxRecent = 8 << 20 // the newest entries of a group, which stay in memory
+	// maxInflight limits the entries on their way to a replica. If it is catching up, all groups wait while they are read.
+	maxInflight = 4 * maxEntry
+	// maxChunk limits a value in the database. A search loads one block from each of up to hundreds of overlapping
+	// tables, and a block is at least as large as its value.
+	maxChunk = 16 << 10
 )
 
 // recentLimit returns entries.recentLimit for Options.CacheBytes.
@@ -48,6 +53,8 @@ type disk interface {
 // The database has a record of the fields from self to last below GROUP 0 0, the term of the last entry of
 // each part below GROUP 0 INDEX, and each entry below GROUP 1 INDEX. Entries that lie there outside of first
 // and last are left over and do not count. GROUP 2 0 has the record of audit.go.
+//
+// An entry with more than maxChunk bytes has an empty value. Its term, type, length and data follow below GROUP 1 INDEX OFFSET.
 type entries struct {
 	group  membership.Node
 	disk   disk
@@ -67,8 +74,10 @@ type entries struct {
 	parts       [][2]uint64 // index and term of the last entry of each part; the state machine has synced them
 }
 
+const keyLength = 17 // without an offset
+
 func (es *entries) key(kind byte, index uint64) []byte {
-	k := binary.BigEndian.AppendUint64(make([]byte, 0, 17), uint64(es.group))
+	k := binary.BigEndian.AppendUint64(make([]byte, 0, keyLength), uint64(es.group))
 	return binary.BigEndian.AppendUint64(append(k, kind), index)
 }
 
@@ -164,9 +173,22 @@ func (es *entries) append(list []*pb.Entry) {
 	for _, e := range list {
 		es.recentBytes += len(e.GetData())
 		es.sinceSync += len(e.GetData())
-		es.writes = append(es.writes, pebblestore.Change{Key: es.key(1, e.GetIndex()),
-			Value: appendUints(nil, e.GetTerm(), uint64(e.GetType())), Tail: e.GetData()})
+		es.put(e)
 		es.last = e.GetIndex()
+	}
+}
+
+// put adds an entry to the writes.
+func (es *entries) put(e *pb.Entry) {
+	key, head, data := es.key(1, e.GetIndex()), appendUints(nil, e.GetTerm(), uint64(e.GetType())), e.GetData()
+	if len(data) <= maxChunk {
+		es.writes = append(es.writes, pebblestore.Change{Key: key, Value: head, Tail: data})
+		return
+	}
+	es.writes, head = append(es.writes, pebblestore.Change{Key: key}), appendUints(head, uint64(len(data)))
+	for at := 0; at < len(data); at, head = at+maxChunk, nil {
+		es.writes = append(es.writes, pebblestore.Change{Key: binary.BigEndian.AppendUint64(slices.Clip(key), uint64(at)),
+			Value: head, Tail: data[at:min(at+maxChunk, len(data))]})
 	}
 }
 
@@ -224,27 +246,57 @@ func (es *entries) Entries(from, below, maxSize uint64) (list []*pb.Entry, err e
 		return list, nil
 	}
 	var bad error
+	var d entryDecoder
 	err = es.disk.Read(es.key(1, from), es.key(1, below), func(key, value []byte) bool {
-		e, err := decodeStored(key, value)
+		e, err := d.next(key, value)
+		if e == nil && err == nil {
+			return true
+		}
 		if err != nil || e.GetIndex() != from+uint64(len(list)) {
 			bad = errFormat
 			return false
 		}
-		return add(e)
+		return add(e) && size <= maxSize/2 // the next entry would probably be read in vain
 	})
 	if err == nil {
 		err = bad
 	}
-	if err == nil && len(list) == 0 {
+	if err == nil && (len(list) == 0 || d.partial != nil) {
 		err = errFormat // it is missing
 	}
 	return list, err
 }
 
-func decodeStored(key, value []byte) (*pb.Entry, error) {
-	d := &wire.Reader{Rest: value}
-	term, kind := d.Uvarint(), pb.EntryType(d.Uvarint())
-	return &pb.Entry{Term: &term, Index: new(indexOf(key)), Type: &kind, Data: slices.Clone(d.Rest)}, formatError(d)
+// entryDecoder reads what put has written.
+type entryDecoder struct {
+	partial *pb.Entry // whose chunks are being read
+	length  uint64    // of its data
+}
+
+// next takes the next key of the database, and returns the entry that it completes, if any.
+func (d *entryDecoder) next(key, value []byte) (*pb.Entry, error) {
+	e, r, isChunk := d.partial, &wire.Reader{Rest: value}, len(key) > keyLength
+	switch {
+	case isChunk && e == nil: // left over from a longer entry with this index
+		return nil, nil
+	case e != nil && (!isChunk || indexOf(key) != uint64(len(e.Data))):
+		return nil, errFormat
+	case len(value) == 0:
+		d.partial = &pb.Entry{Index: new(indexOf(key))}
+		return nil, nil
+	case !isChunk:
+		term, kind := r.Uvarint(), pb.EntryType(r.Uvarint())
+		return &pb.Entry{Term: &term, Index: new(indexOf(key)), Type: &kind, Data: slices.Clone(r.Rest)}, formatError(r)
+	case e.Data == nil:
+		e.Term, e.Type, d.length = new(r.Uvarint()), new(pb.EntryType(r.Uvarint())), r.Uvarint()
+		e.Data = make([]byte, 0, min(d.length, maxRecent))
+	}
+	e.Data = append(e.Data, r.Rest...)
+	if uint64(len(e.Data)) != d.length {
+		return nil, formatError(r)
+	}
+	d.partial = nil
+	return e, formatError(r)
 }
 
 // Term implements raft.Storage.
@@ -252,11 +304,30 @@ func (es *entries) Term(i uint64) (uint64, error) {
 	if i == es.start {
 		return es.startTerm, nil
 	}
+	if term, ok := es.impliedTerm(i); ok {
+		return term, nil
+	}
 	list, err := es.Entries(i, i+1, 0)
 	if err != nil {
 		return 0, err
 	}
 	return list[0].GetTerm(), nil
+}
+
+// impliedTerm returns the term of an entry that is only on disk, if it lies between two whose terms are known and equal. Raft asks for a
+// term before each message to a replica that is catching up, and all groups wait while the disk is read.
+func (es *entries) impliedTerm(i uint64) (term uint64, ok bool) {
+	if i < es.start || len(es.recent) == 0 || i >= es.recent[0].GetIndex() {
+		return 0, false
+	}
+	term = es.startTerm
+	for _, part := range es.parts {
+		if part[0] > i {
+			return term, part[1] == term
+		}
+		term = part[1]
+	}
+	return term, es.recent[0].GetTerm() == term
 }
 
 // LastIndex implements raft.Storage.

@@ -740,7 +740,7 @@ func TestCut_NearlyLowDisk(t *testing.T) {
 
 // TestInflight_LargeEntries: what is under way to a replica that does not answer is limited in bytes, not only in messages.
 func TestInflight_LargeEntries(t *testing.T) {
-	const size = 4 * maxEntry
+	const size = 2 * maxEntry
 	w := steady(t)
 	leader, m := w.leader(), w.follower()
 	g, r := leader.groups[0], leader.states[0].run
@@ -754,7 +754,7 @@ func TestInflight_LargeEntries(t *testing.T) {
 	}
 	w.until(t, "the others commit", 40, func() bool { return committed == 6 })
 	p := g.node.Status().Progress[m.groups[0].log.self]
-	if sent, want := p.Next-1-p.Match, uint64(16*maxEntry/size); sent != want {
+	if sent, want := p.Next-1-p.Match, uint64(maxInflight/size); sent != want {
 		t.Errorf("%d entries are under way, want %d", sent, want)
 	}
 }
