@@ -345,6 +345,29 @@ func TestShare_LongQueueInPages(t *testing.T) {
 	}
 }
 
+// TestShare_LongQueueOfOfflineMember: a connected member gets all unsent messages of one that disconnects, in small commits.
+func TestShare_LongQueueOfOfflineMember(t *testing.T) {
+	o := clustertest.Options{Set: []string{"queue_type=lifo"}, Disk: func(b *store.Batch) {
+		if b.Size() > 8<<20 {
+			t.Errorf("a commit has %d bytes", b.Size())
+		}
+	}}
+	scenario.ThreeNodes(t, "lifo", o, func(t *testing.T, x *clustertest.Nodes) {
+		slow := scenario.Persistent("c")
+		slow.ReceiveMaximum = 1
+		c, _ := x.Node(1).Connect(slow)
+		c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		scenario.PublishEach(t, scenario.Publisher(x, 1), slices.Repeat([]string{strings.Repeat("x", 100_000)}, 121)...)
+		other, _ := x.Node(1).Connect(scenario.Persistent("other"))
+		other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		c.Close()
+		if got := scenario.ReceiveAll(t, other); len(got) != 120 {
+			t.Errorf("got %d messages", len(got))
+		}
+		scenario.ExpectAtRest(t, x, 3)
+	})
+}
+
 // TestShare_LongQueueAtStop: a node that stops first passes on what its clean member holds.
 func TestShare_LongQueueAtStop(t *testing.T) {
 	scenario.ThreeNodes(t, "stop", clustertest.Options{DiskLatency: time.Millisecond}, func(t *testing.T, x *clustertest.Nodes) {
@@ -353,8 +376,13 @@ func TestShare_LongQueueAtStop(t *testing.T) {
 		scenario.PublishEach(t, scenario.Publisher(x, 1), slices.Repeat([]string{strings.Repeat("x", 100_000)}, 100)...)
 		other, _ := x.Node(2).Connect(packet.Connect{Version: mqtt.V5, ClientID: "other", CleanStart: true, ReceiveMaximum: 1})
 		other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		scenario.Quiesce()
 		x.Node(1).LimitDisk(4 << 20)
+		stopped := x.Node(1).Registry
 		x.Node(1).Stop()
+		if n := stopped.EndedBacklogs(); n > 0 {
+			t.Errorf("%d queues are left", n)
+		}
 		x.Node(1).Start() // for its handoff queue
 		if got := scenario.ReceiveAll(t, other); len(got) != 100 {
 			t.Errorf("got %d messages", len(got))

@@ -307,7 +307,7 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 		c.StoreAhead(old, &batch, changed...)
 		b.Router.Unsubscribe(key.Mountpoint, old, c)
 		if old.ShareName != "" {
-			moved = c.Leaving(st.Unsent(&mqtt.Share{Name: old.ShareName, Filter: old.Filter}, &batch), why, &batch)
+			moved = c.Leaving(st.UnsentOf([]mqtt.Share{{Name: old.ShareName, Filter: old.Filter}}, &batch), why, &batch)
 		}
 		if sub != nil {
 			b.Router.Subscribe(key.Mountpoint, *sub, c, st.Persistent())

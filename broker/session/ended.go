@@ -124,6 +124,12 @@ func (s *State) WithUnknownEnded(store func()) {
 // LeftGroup reports whether the session may have messages of a share group that it has left.
 func (s *State) LeftGroup() bool { return s.ended != nil && s.ended.Shared }
 
+// RevokedGroup reports whether the session is known to have lost its subscription to a share group by a revocation.
+func (s *State) RevokedGroup(g mqtt.Share) bool {
+	sent := topic.Join(g.Name, g.Filter)
+	return s.ended != nil && slices.ContainsFunc(s.ended.List, func(e endedSubscription) bool { return e.Revoked && e.Sent == sent })
+}
+
 // InGroup reports whether the session is a member of a share group.
 func (s *State) InGroup(g mqtt.Share) bool {
 	_, is := s.Subscription(topic.Join(g.Name, g.Filter))

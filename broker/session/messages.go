@@ -108,9 +108,9 @@ func (s *State) accept(id uint16) {
 }
 
 // Unsent removes and returns the messages for share groups that were never sent: those of one
-// group, or of all if of is nil. Their completion goes into b. Of a LongQueue it takes only the oldest ones.
+// group, or of all if of is nil. Their completion goes into b.
 func (s *State) Unsent(of *mqtt.Share, b *store.Batch) []mqtt.Queued {
-	return s.unsent(func(g *mqtt.Share) bool { return of == nil || *g == *of }, b)
+	return s.unsent(func(g *mqtt.Share) bool { return of == nil || *g == *of }, false, b)
 }
 
 // HasUnsent reports whether the queue has a message for a share group in memory.
@@ -122,16 +122,16 @@ func (s *State) HasUnsent(of mqtt.Share) (found bool) {
 	return found
 }
 
-// UnsentOf is Unsent for several groups.
+// UnsentOf is Unsent for groups that the session has left. Of a long queue of a stored session it takes only the oldest messages.
 func (s *State) UnsentOf(groups []mqtt.Share, b *store.Batch) []mqtt.Queued {
 	set := make(map[mqtt.Share]bool, len(groups))
 	for _, g := range groups {
 		set[g] = true
 	}
-	return s.unsent(func(g *mqtt.Share) bool { return set[*g] }, b)
+	return s.unsent(func(g *mqtt.Share) bool { return set[*g] }, s.longQueue(), b)
 }
 
-func (s *State) unsent(selects func(*mqtt.Share) bool, b *store.Batch) []mqtt.Queued {
+func (s *State) unsent(selects func(*mqtt.Share) bool, onePage bool, b *store.Batch) []mqtt.Queued {
 	found := false
 	mine := func(it mqtt.Queued) bool {
 		return it.Delivery.Share != nil && !it.Ticket.Held() && selects(it.Delivery.Share)
@@ -143,7 +143,7 @@ func (s *State) unsent(selects func(*mqtt.Share) bool, b *store.Batch) []mqtt.Qu
 	if !found {
 		return nil
 	}
-	if !s.LongQueue() {
+	if !onePage {
 		return s.Remove(mine, b)
 	}
 	bytes := 0
@@ -156,8 +156,8 @@ func (s *State) unsent(selects func(*mqtt.Share) bool, b *store.Batch) []mqtt.Qu
 	}, b)
 }
 
-// LongQueue reports whether a stored session has more in memory than one commit should move. That happens if its queue does not spill.
-func (s *State) LongQueue() bool { return s.stored && s.Queue.Bytes() > residentBytes+commitBytes }
+// longQueue reports whether a stored session has more in memory than one commit should move. That happens if its queue does not spill.
+func (s *State) longQueue() bool { return s.stored && s.Queue.Bytes() > residentBytes+commitBytes }
 
 // GiveBack returns messages that Unsent has removed to their places in the queue, and takes their
 // completion out of b, which must not be committed yet. It returns the messages that it cannot

@@ -102,7 +102,7 @@ func (s *State) takeSpilled() (numbers []uint64) {
 	for _, id := range ids {
 		s.window.done(s.window.find(id))
 	}
-	if s.LongQueue() {
+	if s.longQueue() {
 		stored := func(it mqtt.Queued) bool {
 			return it.Delivery.Share != nil && it.Delivery.QoS > mqtt.AtMostOnce && !it.Ticket.Pending()
 		}

@@ -357,8 +357,7 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 		return
 	}
 	work.wentOffline, work.reason = true, mqtt.DropQueueFull
-	// b must not wait: it has the session's record.
-	work.postponed = (r.Tenants.Of(c.key.Mountpoint).FarBehind() || c.st.LongQueue()) && c.st.HoldsForGroup()
+	work.postponed = r.Tenants.Of(c.key.Mountpoint).FarBehind() && c.st.HoldsForGroup() // b must not wait: it has the session's record
 	if !work.postponed {
 		work.moved = c.Removing(c.st.Unsent(nil, b), b)
 	}

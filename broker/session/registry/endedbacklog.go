@@ -54,11 +54,7 @@ func (x *endedBacklog) trim(page []mqtt.Queued, b *store.Batch) {
 
 // bytesWithout returns the size of the backlog without a page.
 func (x *endedBacklog) bytesWithout(page []mqtt.Queued) int64 {
-	n := x.Bytes
-	for _, it := range page {
-		n -= int64(it.Message.Size())
-	}
-	return max(0, n)
+	return max(0, x.Bytes-int64(sizeOf(page)))
 }
 
 // keepEnded changes b, which deletes a session and passes on the first page of its backlog, so that it keeps the rest.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/retry"
+	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -22,7 +23,7 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 		return r.HandOverOrDrop(now, c, items, mqtt.DropSessionEnded, b)
 	}
 	b.Admitted = true // b would not be retried
-	left, others := r.redistribute(now, c, nil, items, b)
+	left, others := r.offer(now, c, items, b)
 	var orphans []mqtt.Queued
 	for _, it := range c.giveBack(left, b) {
 		if it.Delivery.QoS == mqtt.AtMostOnce {
@@ -39,6 +40,37 @@ func (r *Registry) HandOver(now time.Time, c *Client, permanently bool, items []
 			c.Flush(now)
 		}
 	}
+}
+
+// offerBytes is the size of a commit from which offer moves no further stored messages. PassOn continues with them.
+const offerBytes = 4 << 20
+
+// offer gives messages to the connected members that have room, and returns the others in their order.
+func (r *Registry) offer(now time.Time, c *Client, items []mqtt.Queued, b *store.Batch) (left []mqtt.Queued, flush func()) {
+	flush = func() {}
+	for moved := 0; len(items) > 0; {
+		var page []mqtt.Queued
+		n := session.CommitPage(items)
+		for _, it := range items[:n] {
+			if moved < offerBytes || it.Delivery.QoS == mqtt.AtMostOnce {
+				page = append(page, it)
+			} else {
+				left = append(left, it)
+			}
+		}
+		refused, others := r.redistribute(now, c, nil, page, b)
+		moved += sizeOf(page) - sizeOf(refused)
+		items, left, flush = items[n:], append(left, refused...), both(flush, others)
+	}
+	return left, flush
+}
+
+// sizeOf returns the sum of mqtt.Message.Size.
+func sizeOf(items []mqtt.Queued) (bytes int) {
+	for _, it := range items {
+		bytes += it.Message.Size()
+	}
+	return bytes
 }
 
 // HandOverOrDrop is a permanent HandOver, with the reason for the messages that no other member takes.

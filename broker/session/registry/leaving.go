@@ -61,9 +61,7 @@ func (c *Client) leaveGroups(items []mqtt.Queued, b *store.Batch) []mqtt.Queued 
 // startLeaving passes x on after the commit of b, and after the session's previous one. Called with the lock held.
 func (c *Client) startLeaving(x *leaving, b *store.Batch) {
 	r, st, memory := c.reg, c.st, c.reg.pools.leaving.Hold(c.payer)
-	for _, it := range x.items {
-		memory.Charge(int64(it.Message.Size()))
-	}
+	memory.Charge(int64(sizeOf(x.items)))
 	r.backlogs.messages.Add(int64(len(x.items)))
 	// The tenant's publishers pause meanwhile, or they could fill further members faster than these are emptied.
 	tenant, load := r.Tenants.Of(c.key.Mountpoint), min(memory.Size(), tenancy.MaxCommitLoad)

@@ -400,14 +400,14 @@ func (c *Client) passLoaded(share mqtt.Share) (more bool) {
 	var unsent []mqtt.Queued
 	c.Lock()
 	if c.mayPassOn(share, true) {
-		unsent = c.Removing(c.st.Unsent(&share, &b), &b)
+		unsent = c.Removing(c.st.UnsentOf([]mqtt.Share{share}, &b), &b)
 	}
 	c.Unlock()
 	if len(unsent) == 0 {
 		return false
 	}
 	now, done := time.Now(), make(chan error, 1)
-	flush := c.reg.HandOver(now, c, true, unsent, &b)
+	flush := c.reg.HandOverOrDrop(now, c, unsent, c.leftBecause(share), &b)
 	c.reg.commit(&b, func(err error) { done <- err })
 	flush()
 	c.Flush(now) // its other messages may be read now
@@ -434,9 +434,24 @@ func (c *Client) passPage(page []mqtt.Queued, share mqtt.Share, permanently bool
 	if len(items) == 0 {
 		return 0, 0, nil
 	}
-	flush := c.reg.HandOver(time.Now(), c, permanently, items, &b)
+	var flush func()
+	if permanently {
+		flush = c.reg.HandOverOrDrop(time.Now(), c, items, c.leftBecause(share), &b)
+	} else {
+		flush = c.reg.HandOver(time.Now(), c, false, items, &b)
+	}
 	moved = c.removed(&b)
 	err = c.commitRemoval(&b, items)
 	flush()
 	return moved, len(items) - moved, err
+}
+
+// leftBecause returns the reason for dropping the messages of a share group that the session has left. Called without any lock.
+func (c *Client) leftBecause(share mqtt.Share) mqtt.DropReason {
+	c.Lock()
+	defer c.Unlock()
+	if !c.dead && c.st.RevokedGroup(share) {
+		return mqtt.DropNoPermission
+	}
+	return mqtt.DropSessionEnded
 }
