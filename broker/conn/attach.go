@@ -127,7 +127,7 @@ func (a *attachment) reserveSession(now time.Time) {
 	if err != nil {
 		a.conn.srv.reportAttach(now, a, err)
 		v := hook.Verdict{Outage: hook.StoreOutage, Reason: err.Error()}
-		if errors.Is(err, registry.ErrRoom) || errors.Is(err, lifecycle.ErrBacklog) {
+		if errors.Is(err, registry.ErrRoom) || errors.Is(err, registry.ErrLargeWills) || errors.Is(err, lifecycle.ErrBacklog) {
 			v.Outage = hook.MemoryOutage
 		}
 		a.conn.refuse(now, v)

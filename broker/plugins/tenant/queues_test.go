@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -358,4 +359,33 @@ func TestManyUsers(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestLargeWills: their sum is limited however much memory there is, and ordinary wills are not affected.
+func TestLargeWills(t *testing.T) {
+	simulate(t, "", func(t *testing.T, b *brokertest.Broker) {
+		var clients []*brokertest.Client
+		connects := func(size int) bool {
+			login := clean(fmt.Sprint(len(clients)))
+			login.Will = &packet.Will{Topic: "w", Payload: make([]byte, size)}
+			c, ack := b.TryConnect(login)
+			clients = append(clients, c)
+			return ack != nil && !ack.Code.IsError()
+		}
+		for connects(60_000) {
+			if len(clients) > 1200 {
+				t.Fatal("no will is refused")
+			}
+		}
+		if len(clients) < 250 || !connects(500) {
+			t.Errorf("refused after %d clients", len(clients))
+		}
+		for _, c := range clients {
+			c.Close()
+		}
+		synctest.Wait()
+		if n := b.Ledger.Pool(ledger.Budget{Name: "wills"}).Used(); n != 0 {
+			t.Errorf("%d bytes stay charged", n)
+		}
+	})
 }

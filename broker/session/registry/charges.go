@@ -20,6 +20,7 @@ type pools struct {
 	short  *ledger.Pool // the first shortQueue messages of each stored session
 	pinned *ledger.Pool // memory that CountUsers has measured
 
+	wills    *ledger.Pool // see largeWillBytes; counts in sessions too
 	leaving  *ledger.Pool // see leaving
 	retained *ledger.Pool // memory of the sessions that receive retained messages, see Client.reserveRetained
 }
@@ -45,6 +46,7 @@ func (r *Registry) openPools() {
 		queues:   open(ledger.Budget{Name: "queues", Resource: ledger.Disk, TenantLimit: r.maxQueued, Migrates: true}),
 		short:    open(ledger.Budget{Name: "queues.short", Resource: ledger.Disk}),
 		pinned:   open(ledger.Budget{Name: "queues.pinned", Resource: ledger.Memory, Separate: true}),
+		wills:    open(ledger.Budget{Name: "wills", Resource: ledger.Memory, Separate: true, Migrates: true, TenantLimit: r.maxWills}),
 		leaving:  open(ledger.Budget{Name: "queues.leaving", Resource: ledger.Memory}),
 		retained: open(ledger.Budget{Name: "queues.retained", Resource: ledger.Memory, Separate: true}),
 		overflow: open(ledger.Budget{Name: "queues.overflow", Resource: ledger.Disk,
@@ -66,6 +68,15 @@ func (r *Registry) maxQueued(mountpoint string) int64 {
 	return r.Tenants.Of(mountpoint).Limits().QueuedBytes
 }
 
+// maxWills returns a mountpoint's limit in pools.wills. After a crash all wills are due together, and other clients wait for their commits.
+func (r *Registry) maxWills(mountpoint string) int64 {
+	if r.Tenants.Of(mountpoint) == nil {
+		return tenancy.Unlimited
+	}
+	_, limit := r.memory()
+	return min(max(limit/32, 16<<20), 64<<20)
+}
+
 // Usage returns the number of sessions of a mountpoint other than the default one, and the bytes of their messages.
 func (r *Registry) Usage(mountpoint string) (sessions, bytes int64) {
 	return r.pools.count.UsedIn(mountpoint), r.pools.queues.UsedIn(mountpoint) + r.pools.overflow.UsedIn(mountpoint)
@@ -82,7 +93,7 @@ func Payer(c *hook.Client) mqtt.Principal {
 
 // messageCharges are the bytes of a client in the pools with these names. Guarded by the client's lock.
 type messageCharges struct {
-	queues, overflow, short, pinned, retained int64
+	queues, overflow, short, pinned, retained, wills int64
 
 	quota     mqtt.DropReason // the quota for which the oldest messages must free overflow; DropNone = none
 	evicting  bool            // the client is in Registry.evictionsOf
@@ -135,6 +146,7 @@ func (c *Client) setPayer(to mqtt.Principal) {
 		move(p.short, x.short)
 		move(p.pinned, x.pinned)
 		move(p.retained, x.retained)
+		move(p.wills, x.wills)
 	}
 	c.payer = to
 }

@@ -41,6 +41,9 @@ var errLongFilter = fmt.Errorf("registry: a topic filter of a tenant may have %d
 
 var errLongShare = fmt.Errorf("registry: a shared subscription of a tenant may have %d bytes: use a shorter share name or filter", maxTenantShare)
 
+// ErrLargeWills refuses a client with a large will.
+var ErrLargeWills = errors.New("registry: the tenant has too many wills of more than 1 kB (see ledger show pool=wills): use smaller ones")
+
 var errManyGroups = errors.New("registry: the messages of very many share groups of the tenant are being passed to other members: subscribe again later")
 
 // footprint returns the bytes that the client has in pools.sessions. Called with the lock held.
@@ -85,8 +88,16 @@ func (c *Client) Account() {
 	}
 }
 
-// charge sets the client's bytes in pools.sessions. Called with the lock held.
-func (c *Client) charge(n int64) { c.setCharge(c.reg.pools.sessions, &c.charged, n) }
+// charge sets the client's bytes in pools.sessions, and updates pools.wills; 0 ends both charges. Called with the lock held.
+func (c *Client) charge(n int64) {
+	c.setCharge(c.reg.pools.sessions, &c.charged, n)
+	if will := min(n, largeWillBytes(c.will)); will > 0 || c.messages != nil {
+		c.setCharge(c.reg.pools.wills, &c.ensureCharges().wills, will)
+	}
+}
+
+// largeWillBytes returns what a will, which may be nil, has beyond an ordinary size.
+func largeWillBytes(w *mqtt.Will) int64 { return max(0, willBytes(w)-smallMessage) }
 
 // ConnectionMemory returns the bytes in the ledger that the end of the connection frees. The caller
 // holds the lock.
@@ -192,6 +203,9 @@ func (r *Registry) mayConnect(n *Connection, c *Client) error {
 	strict := n.Expiry > 0 && r.Overdrawn(n.Info.Key.Mountpoint) // what outlasts the connection adds up over all sessions
 	if size := willBytes(n.Will); (size > smallMessage || strict && n.Will != nil && n.Will.Delay > 0) && !(exists && size <= willBytes(c.will)) {
 		more += size
+		if r.pools.wills.Check(Payer(n.Info), largeWillBytes(n.Will)) != nil {
+			return ErrLargeWills
+		}
 	}
 	if size := n.Info.Grants().Bytes(); (size > smallMessage || strict) && !(exists && size <= c.st.Grants.Bytes()) {
 		more += int64(size)
