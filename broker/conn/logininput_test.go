@@ -127,10 +127,16 @@ func TestPendingConnections_FairShares(t *testing.T) {
 				if held := (b.Metrics.SocketOpen.Count() - b.Metrics.SocketClose.Count()) * x.bytes; held > share || held < share/4 {
 					t.Errorf("the connections hold %d bytes of %d", held, share)
 				}
-				hold, fits := conn.ListenerMemory{Server: b.Server, Listener: &conn.Listener{Mountpoint: "beta"}}.Admit()
-				hold.Close()
-				if !fits {
-					t.Error("another tenant has no room")
+				var burst []*ledger.Hold
+				for size := int64(0); size < share*2/5; {
+					hold, fits := conn.ListenerMemory{Server: b.Server, Listener: &conn.Listener{Mountpoint: "beta"}}.Admit()
+					if !fits {
+						t.Fatalf("another tenant has room for %d bytes of %d", size, share)
+					}
+					burst, size = append(burst, hold), size+hold.Size()
+				}
+				for _, hold := range burst {
+					hold.Close()
 				}
 				for _, c := range open {
 					_ = c.Close()

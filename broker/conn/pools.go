@@ -21,9 +21,10 @@ func (s *Server) ChargeTo(l *ledger.Ledger) {
 	s.handshakes = l.Pool(ledger.Budget{Name: "handshakes", Resource: ledger.Memory, Limit: s.partOfMemory(16)})
 	// Separate, or clients without credentials could use up a tenant's share of memory.
 	s.loginInput = l.Pool(ledger.Budget{Name: "login_input", Resource: ledger.Memory, Limit: s.partOfMemory(16), Separate: true})
+	equalPart := func() int64 { return s.pending.Capacity() / int64(max(2, len(s.Tenants.All()))) }
 	s.pending = l.Pool(ledger.Budget{Name: "pending_connections", Resource: ledger.Memory, Separate: true,
-		Limit: func() int64 { return l.TenantMemory().Capacity() / 4 }})
-	s.loginChecks = l.Pool(ledger.Budget{Name: "login_checks", Resource: ledger.Memory, Separate: true, Limit: s.pending.Capacity})
+		Limit: func() int64 { return l.TenantMemory().Capacity() / 4 }, Guaranteed: equalPart})
+	s.loginChecks = l.Pool(ledger.Budget{Name: "login_checks", Resource: ledger.Memory, Separate: true, Limit: s.pending.Capacity, Guaranteed: equalPart})
 	// Separate, because a tenant that has reached its share of memory must still be able to replace its connections.
 	s.registrations = l.Pool(ledger.Budget{Name: "registrations", Resource: ledger.Memory, Limit: s.partOfMemory(16), Separate: true})
 	s.reservations.ledger = l

@@ -42,6 +42,9 @@ type Budget struct {
 	Free func() int64
 	// TenantLimit returns the limit that the operator has set for a mountpoint; negative = none.
 	TenantLimit func(mountpoint string) int64
+	// Guaranteed returns what each tenant gets whatever the others hold, even beyond Limit. It is for charges that come in
+	// bursts and end soon, which would not fit into what a greedy tenant leaves.
+	Guaranteed func() int64
 	// Migrates is set if the charges of a node that has failed can move to this one, see Ledger.SetAbsentNodes.
 	Migrates bool
 	// Separate is set for memory that is not added to Ledger.TenantMemory, for example because it gets there in another way.
@@ -179,6 +182,7 @@ func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 	case n <= 0:
 	case tenantLimit >= 0 && p.tenants[mountpoint]+n > tenantLimit:
 		return ErrTenantLimit
+	case tenant && b.Guaranteed != nil && p.tenants[mountpoint]+n <= b.Guaranteed():
 	case n > free:
 		return ErrFull
 	case n > room:
