@@ -156,6 +156,12 @@ func (l *loader) check(s *assignment) {
 	}
 }
 
+// Heir is the entry of a table that needs to know which options it does not set itself.
+type Heir interface {
+	// Inherit is called during loading with each option, such as "cafile", whose value is that of a shorter key.
+	Inherit(option string)
+}
+
 // fill sets the fields of v, which is a struct or the value of a table without options. at has the
 // concrete prefixes under which a key is searched: its own, and then those from which it inherits.
 // bare replaces the default of the bare key.
@@ -193,6 +199,9 @@ func (l *loader) fill(g *group, v reflect.Value, at []string, bare *string) {
 				continue
 			}
 			val.Origin = s.entry.Origin
+			if h, ok := v.Addr().Interface().(Heir); ok && prefix != at[0] {
+				h.Inherit(f.key)
+			}
 			if parsed, ok := s.parsed[f]; ok {
 				val.set, text = parsed, s.text
 			}

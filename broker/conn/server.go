@@ -128,6 +128,7 @@ type Listener struct {
 	Versions       []int       // allowed level bytes: 3, 4, 5, 131, 132
 	Anonymous      atomic.Bool // allow_anonymous_override
 	AcceptIdentity atomic.Bool // accept_certificate_identity
+	InheritsCA     atomic.Bool // its cafile is not bound to its mountpoint, see listener.Spec.IdentityCA
 	ClientIDs      ClientIDs
 	InProcess      bool // its clients are within the broker: its chain is asked even where anonymous clients are accepted
 	AutoSubscribe  bool // Settings.AutoSubscribe applies to its clients

@@ -230,6 +230,8 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 	settings.ClientIDs = conn.ClientIDs{Required: !c.EmptyClientID, Prefix: c.ClientIDPrefix, FromUsername: c.UsernameAsID}
 	settings.Anonymous.Store(c.Anonymous)
 	settings.AcceptIdentity.Store(c.AcceptIdentity)
+	_, inherited := spec.IdentityCA()
+	settings.InheritsCA.Store(inherited)
 	d.settings, d.spec.Memory = settings, conn.ListenerMemory{Server: ls.server, Listener: settings}
 	ls.opened.Store(spec.Name, &settings.Info)
 	serve := func(nc engine.NetConn, p listener.Peer) {
@@ -266,7 +268,10 @@ func (ls *Listeners) applySpecs(cfg *Config) {
 			}
 		}
 		spec.Refresh, spec.Timeout = cfg.Listeners.Refresh, cfg.Listeners.ConnectTimeout
-		_ = ls.applySpec(d, spec) // applySpec reports the error
+		if ls.applySpec(d, spec) == nil && d.settings != nil { // applySpec reports the error
+			_, inherited := spec.IdentityCA()
+			d.settings.InheritsCA.Store(inherited)
+		}
 		d.spec.TLS, d.spec.Identity, d.spec.WebSocket = spec.TLS, spec.Identity, spec.WebSocket
 		d.spec.Proxy, d.spec.MaxConnections, d.spec.MaxRate = spec.Proxy, spec.MaxConnections, spec.MaxRate
 		d.spec.Refresh, d.spec.Timeout = spec.Refresh, spec.Timeout
@@ -302,6 +307,8 @@ type LoginPolicy struct {
 	Listener, Mountpoint string
 	AuthPlugins          []string // nil = not set
 	Anonymous            bool     // allow_anonymous_override
+	CAFile               string   // whose certificates name users; "" = none
+	InheritsCA           bool     // it is the cafile for all listeners
 }
 
 // LoginPolicies describes all listeners for clients, including those that a command has started.
@@ -312,7 +319,8 @@ func (ls *Listeners) LoginPolicies() (list []LoginPolicy) {
 	defer ls.mu.Unlock()
 	for _, d := range ls.all {
 		if d.settings != nil {
-			list = append(list, LoginPolicy{d.name, d.settings.Mountpoint, d.auth, d.settings.Anonymous.Load()})
+			file, inherited := d.spec.IdentityCA()
+			list = append(list, LoginPolicy{d.name, d.settings.Mountpoint, d.auth, d.settings.Anonymous.Load(), file, inherited})
 		}
 	}
 	return list

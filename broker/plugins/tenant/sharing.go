@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin/diagnose"
 	"github.com/lunemq/lunemq/conf"
+	"github.com/lunemq/lunemq/conf/tlsconfig"
 	"github.com/lunemq/lunemq/conf/value"
 )
 
@@ -27,11 +28,45 @@ func sharing(l broker.LoginPolicy) string {
 		strings.Join(shared, " and "), l.Mountpoint)
 }
 
+const caRemedy = "unless that is intended, give the listener of each tenant a cafile with a CA of its own"
+
+// sharedCAs describes, by listener, the CAs for user names that a named mountpoint has in common with another one.
+func sharedCAs(all []broker.LoginPolicy) map[string]string {
+	byKey, texts := map[string][]broker.LoginPolicy{}, map[string]string{}
+	note := func(l, other broker.LoginPolicy) {
+		if l.Mountpoint != "" && l.Mountpoint != other.Mountpoint {
+			texts[l.Listener] = fmt.Sprintf("cafile shares a CA with listener.%s: its certificates can log in to the mountpoint %s", other.Listener, l.Mountpoint)
+		}
+	}
+	for _, l := range all {
+		if l.CAFile == "" {
+			continue
+		}
+		cas, _ := tlsconfig.ReadCertificates(l.CAFile) // the listener reports the error
+		for _, ca := range cas {
+			key := string(ca.RawSubjectPublicKeyInfo)
+			for _, other := range byKey[key] {
+				note(l, other)
+				note(other, l)
+			}
+			byKey[key] = append(byKey[key], l)
+		}
+	}
+	for _, l := range all {
+		if l.InheritsCA && l.Mountpoint != "" {
+			texts[l.Listener] = "the listener has the cafile for all listeners, so it refuses client certificates if " + l.Mountpoint + " is a tenant"
+		}
+	}
+	return texts
+}
+
 // declared returns the listeners of a configuration.
 func declared(cfg *conf.Result) (list []broker.LoginPolicy) {
 	for _, d := range broker.Core(cfg).Listeners.Declared() {
 		if c := d.Client; c != nil {
-			list = append(list, broker.LoginPolicy{Listener: d.Spec.Name, Mountpoint: string(c.Mountpoint), AuthPlugins: c.AuthPlugins})
+			l := broker.LoginPolicy{Listener: d.Spec.Name, Mountpoint: string(c.Mountpoint), AuthPlugins: c.AuthPlugins}
+			l.CAFile, l.InheritsCA = d.Spec.IdentityCA()
+			list = append(list, l)
 		}
 	}
 	return list
@@ -45,7 +80,12 @@ func (*plugin) Warnings(cfg *conf.Result) (list []conf.Problem) {
 			list = append(list, p)
 		}
 	}
-	for _, l := range declared(cfg) {
+	listeners := declared(cfg)
+	cas := sharedCAs(listeners)
+	for _, l := range listeners {
+		if text := cas[l.Listener]; text != "" && broker.Core(cfg).Compatibility != "vernemq" {
+			warn("listener."+l.Listener+".cafile", text, caRemedy)
+		}
 		if text := sharing(l); text != "" {
 			warn("listener."+l.Listener+".auth_plugins", text, sharingRemedy)
 		}
@@ -60,14 +100,21 @@ func (*plugin) Warnings(cfg *conf.Result) (list []conf.Problem) {
 func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.Finding) {
 	host, listeners := p.host.Load(), declared(cfg)
 	if host != nil {
-		listeners = slices.DeleteFunc(host.LoginPolicies(), func(l broker.LoginPolicy) bool { return host.Tenants().Of(l.Mountpoint) == nil })
+		listeners = host.LoginPolicies()
 	}
+	cas := sharedCAs(listeners)
 	for _, l := range listeners {
+		if host != nil && host.Tenants().Of(l.Mountpoint) == nil {
+			continue
+		}
 		warn := func(text, remedy string) {
 			list = append(list, diagnose.Finding{Check: "tenants", What: "listener." + l.Listener, State: diagnose.Warning, Text: text, Remedy: remedy})
 		}
 		if text := sharing(l); text != "" {
 			warn(text, sharingRemedy)
+		}
+		if text := cas[l.Listener]; text != "" {
+			warn(text, caRemedy)
 		}
 		if host != nil && (l.Anonymous || broker.Core(cfg).Access.AllowAnonymous) {
 			warn("anonymous clients can log in to the tenant "+l.Mountpoint, anonymousRemedy)

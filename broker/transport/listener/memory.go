@@ -22,6 +22,9 @@ type Memory interface {
 const (
 	// smallHandshake is the input, in bytes, that each handshake may have whatever others send.
 	smallHandshake = 8 << 10
+	// maxUngatedInput is the input from which client certificates are parsed in a slot of the Gate. They can take 75 times their size
+	// before checkChainSize sees them.
+	maxUngatedInput = 4 << 10
 	// inputCopies is the memory that a handshake needs for each byte of input.
 	inputCopies = 5
 	// maxTLSInput limits the bytes that a client sends in a TLS handshake, and maxChain the memory of its certificates. About ten

@@ -37,7 +37,8 @@ type TLS struct {
 	// of Gate does not count.
 	HandshakeTimeout time.Duration `key:"tls_handshake_timeout" default:"5000" mosquitto:"90000" risk:"connections that never finish the handshake are kept for a long time" unit:"ms" range:"1.." reload:"live" doc:"Time limit for the TLS handshake. A wait behind other handshakes is timed separately, with the same limit."`
 
-	fields CertificateFields // zero for HTTPS
+	fields      CertificateFields // zero for HTTPS
+	inheritedCA bool
 }
 
 // check reports errors that involve several settings. key is the name of the listener's setting.
@@ -54,6 +55,17 @@ func (t *TLS) check(key string, report func(key, text, remedy string)) {
 	if t.CRLFile != "" && t.CAFile == "" {
 		report(key+".crlfile", "crlfile without cafile cannot be verified", "set cafile to the CAs that sign the CRLs")
 	}
+}
+
+// Inherit implements conf.Heir.
+func (t *TLS) Inherit(option string) { t.inheritedCA = t.inheritedCA || option == "cafile" }
+
+// IdentityCA returns the cafile whose certificates name users, or "". inherited is set if it is the default for all listeners.
+func (s *Spec) IdentityCA() (file string, inherited bool) {
+	if s.TLS == nil || !s.Identity {
+		return "", false
+	}
+	return s.TLS.CAFile, s.TLS.inheritedCA
 }
 
 // handshakeTLS does the TLS handshake. Only handshakes that the broker computes hold a slot of Gate. One
@@ -73,7 +85,14 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	}
 	from := &handshakeConn{Conn: socket.WithRawCalls(e.conn), unread: header, hello: header, last: make([]byte, 0, alertSize)}
 	limit := e.peer.Since.Add(s.timeout)
-	from.gate, from.received = e.listener.spec.Gate, e.receivedTLS
+	from.gate = e.listener.spec.Gate
+	from.received = func(n int) error {
+		err := e.receivedTLS(n)
+		if err == nil && e.hasHello && e.input > maxUngatedInput && s.config.ClientAuth != tls.NoClientCert && from.chains == nil {
+			err = from.acquire(from.gate.forChains())
+		}
+		return err
+	}
 	from.acquire = func(g *Gate) error {
 		e.hasHello = true
 		from.releaseSlot()
@@ -168,7 +187,11 @@ func (c *handshakeConn) Write(p []byte) (int, error) {
 	}
 	more := c.more.Load()
 	if !more && c.output == nil {
-		return c.Conn.Write(p)
+		n, err := c.Conn.Write(p)
+		if err == nil && c.received != nil && p[0] == recordHandshake { // crypto/tls may have read the answer already
+			err = c.received(0)
+		}
+		return n, err
 	}
 	c.output = append(c.output, p...)
 	if more {

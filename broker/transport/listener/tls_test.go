@@ -572,3 +572,29 @@ func TestOpenWeb_HandshakeFlood(t *testing.T) {
 		t.Errorf("%d handshakes wait", gate.Waiting())
 	}
 }
+
+// TestLargeCertificateWaitsForSlot: it is not even parsed before. Otherwise this one would be refused at once for its size.
+func TestLargeCertificateWaitsForSlot(t *testing.T) {
+	ca, gate := certtest.NewCA(t, "authority"), newGate(1)
+	p := ca.Issue(t, "server", nil)
+	s := Spec{Name: "ssl.test", Gate: gate,
+		TLS: &TLS{CAFile: ca.CertFile, Require: true, CertFile: p.CertFile, KeyFile: p.KeyFile, Versions: []string{"tlsv1.3"}, HandshakeTimeout: time.Hour}}
+	s.Address.Host = "127.0.0.1"
+	w, err := OpenWeb(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	for range cap(gate.chains.slots) {
+		gate.chains.slots <- struct{}{}
+	}
+	large := ca.Issue(t, "client", func(c *x509.Certificate) { c.DNSNames = slices.Repeat([]string{"a.example"}, 3000) })
+	c, err := tls.Dial("tcp", w.Addr().String(), ca.Client(large))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if !timetest.Until(patience, func() bool { return gate.Waiting() == 1 }) {
+		t.Error("the handshake does not wait")
+	}
+}

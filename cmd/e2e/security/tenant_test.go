@@ -1,6 +1,7 @@
 package security
 
 import (
+	"crypto/tls"
 	"io"
 	"net/http"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
@@ -80,4 +82,32 @@ func TestTenantKey(t *testing.T) {
 	r.Says("query SELECT COUNT(*) FROM retain_srv WHERE topic='foreign'", "2")
 	f("/api/v1/session/disconnect/batch?count=9", http.StatusOK, "1 disconnected")
 	r.Says("audit show", "forbidden")
+}
+
+// TestTenant_CertificateAuthority: a tenant's listener takes users only from a cafile that it names itself, and doctor reports a shared CA.
+func TestTenant_CertificateAuthority(t *testing.T) {
+	ca := certtest.NewCA(t, "authority")
+	server, device := ca.Issue(t, "server", nil), ca.Issue(t, "device", nil)
+	r := e2etest.Serve(t, e2etest.Quickstart, append(e2etest.AnyPort, "acl.acl_file="+e2etest.Path("conf/quickstart.acl"), "allow_anonymous=off",
+		"listener.cafile="+ca.CertFile, "listener.certfile="+server.CertFile, "listener.keyfile="+server.KeyFile, "listener.require_certificate=on",
+		"listener.use_identity_as_username=on", "listener.accept_certificate_identity=on",
+		"listener.ssl.all=127.0.0.1:0", "listener.ssl.beta=127.0.0.1:0", "listener.ssl.beta.mountpoint=beta")...)
+	expect := func(want mqtt.ReasonCode) {
+		t.Helper()
+		nc, err := tls.Dial("tcp", r.Ready["ssl.beta"], ca.Client(device))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer nc.Close()
+		if ack := brokertest.NewClient(t, nc, mqtt.V5).Connect(packet.Connect{Version: mqtt.V5, ClientID: "c"}); ack.Code != want {
+			t.Errorf("got %v, want %v", ack.Code, want)
+		}
+	}
+	expect(mqtt.Success) // as in VerneMQ
+	r.Says("tenant add mountpoint=beta", "Done")
+	expect(mqtt.NotAuthorized)
+	r.Says("doctor", "refuses client certificates")
+	r.Command("set", "listener.ssl.beta.cafile="+ca.CertFile)
+	expect(mqtt.Success)
+	r.Says("doctor", "shares a CA with listener.ssl.all")
 }
