@@ -18,15 +18,14 @@ func (s *Server) ChargeTo(l *ledger.Ledger) {
 		TenantLimit: func(mountpoint string) int64 { return s.Tenants.Of(mountpoint).Limits().Connections }})
 	s.queues = l.Pool(ledger.Budget{Name: "queues.long", Resource: ledger.Memory, Limit: s.longQueueLimit, Separate: true})
 	s.connectionMemory = l.Pool(ledger.Budget{Name: "connection_memory", Resource: ledger.Memory, Limit: s.partOfMemory(2)})
-	s.handshakes = l.Pool(ledger.Budget{Name: "handshakes", Resource: ledger.Memory, Limit: s.partOfMemory(16)})
+	s.handshakes = l.Pool(ledger.Budget{Name: "handshakes", Resource: ledger.Memory, Bursts: true, Limit: s.partOfMemory(16)})
 	// Separate, or clients without credentials could use up a tenant's share of memory.
 	s.loginInput = l.Pool(ledger.Budget{Name: "login_input", Resource: ledger.Memory, Limit: s.partOfMemory(16), Separate: true})
-	equalPart := func() int64 { return s.pending.Capacity() / int64(max(2, len(s.Tenants.All()))) }
 	s.pending = l.Pool(ledger.Budget{Name: "pending_connections", Resource: ledger.Memory, Separate: true,
-		Limit: func() int64 { return l.TenantMemory().Capacity() / 4 }, Guaranteed: equalPart})
-	s.loginChecks = l.Pool(ledger.Budget{Name: "login_checks", Resource: ledger.Memory, Separate: true, Limit: s.pending.Capacity, Guaranteed: equalPart})
+		Limit: func() int64 { return l.TenantMemory().Capacity() / 4 }, Bursts: true})
+	s.loginChecks = l.Pool(ledger.Budget{Name: "login_checks", Resource: ledger.Memory, Separate: true, Limit: s.pending.Capacity, Bursts: true})
 	// Separate, because a tenant that has reached its share of memory must still be able to replace its connections.
-	s.registrations = l.Pool(ledger.Budget{Name: "registrations", Resource: ledger.Memory, Limit: s.partOfMemory(16), Separate: true})
+	s.registrations = l.Pool(ledger.Budget{Name: "registrations", Resource: ledger.Memory, Bursts: true, Limit: s.partOfMemory(16), Separate: true})
 	s.reservations.ledger = l
 	s.reservations.pool = l.Pool(ledger.Budget{Name: "large_packets", Resource: ledger.Memory,
 		Limit: func() int64 { return s.Pressure.Packets().Receiving }})

@@ -42,9 +42,9 @@ type Budget struct {
 	Free func() int64
 	// TenantLimit returns the limit that the operator has set for a mountpoint; negative = none.
 	TenantLimit func(mountpoint string) int64
-	// Guaranteed returns what each tenant gets whatever the others hold, even beyond Limit. It is for charges that come in
-	// bursts and end soon, which would not fit into what a greedy tenant leaves.
-	Guaranteed func() int64
+	// Bursts is set if charges come in bursts and end soon, so that they would not fit into what a greedy tenant leaves. Each tenant
+	// that uses the pool then gets an equal part of Limit whatever the others hold, while the sum is below 1.5 times Limit.
+	Bursts bool
 	// Migrates is set if the charges of a node that has failed can move to this one, see Ledger.SetAbsentNodes.
 	Migrates bool
 	// Separate is set for memory that is not added to Ledger.TenantMemory, for example because it gets there in another way.
@@ -182,7 +182,7 @@ func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 	case n <= 0:
 	case tenantLimit >= 0 && p.tenants[mountpoint]+n > tenantLimit:
 		return ErrTenantLimit
-	case tenant && b.Guaranteed != nil && p.tenants[mountpoint]+n <= b.Guaranteed():
+	case tenant && b.Bursts && p.withinEqualPart(mountpoint, n, limit):
 	case n > free:
 		return ErrFull
 	case n > room:
@@ -194,6 +194,15 @@ func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 		p.add(who, n)
 	}
 	return nil
+}
+
+// withinEqualPart reports whether Budget.Bursts permits a tenant n more. Called with mu held.
+func (p *Pool) withinEqualPart(mountpoint string, n, limit int64) bool {
+	has, users := p.tenants[mountpoint], int64(len(p.tenants))
+	if has == 0 {
+		users++
+	}
+	return has+n <= limit/max(2, users) && p.Used()+n <= limit+limit/2
 }
 
 // Charge adds n, which may be negative, whatever the limits. It is for what cannot be refused any more, such as restored
