@@ -156,10 +156,10 @@ func (l *loader) check(s *assignment) {
 	}
 }
 
-// Heir is the entry of a table that needs to know which options it does not set itself.
-type Heir interface {
-	// Inherit is called during loading with each option, such as "cafile", whose value is that of a shorter key.
-	Inherit(option string)
+// Owner is the entry of a table that needs to know which options it sets itself.
+type Owner interface {
+	// Own is called during loading with each option, such as "cafile", whose value is neither inherited nor the default.
+	Own(option string)
 }
 
 // fill sets the fields of v, which is a struct or the value of a table without options. at has the
@@ -199,8 +199,8 @@ func (l *loader) fill(g *group, v reflect.Value, at []string, bare *string) {
 				continue
 			}
 			val.Origin = s.entry.Origin
-			if h, ok := v.Addr().Interface().(Heir); ok && prefix != at[0] {
-				h.Inherit(f.key)
+			if h, ok := v.Addr().Interface().(Owner); ok && prefix == at[0] {
+				h.Own(f.key)
 			}
 			if parsed, ok := s.parsed[f]; ok {
 				val.set, text = parsed, s.text

@@ -128,9 +128,9 @@ func (s *Server) needsAuth(d *Listener, chain *hook.Chain, c *hook.Client) bool 
 // plugin can check the user name, the client becomes anonymous.
 func (s *Server) MayRegister(ctx context.Context, d *Listener, chain *hook.Chain,
 	q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
-	if q.Client.Proven && d.InheritsCA.Load() && s.Tenants.Of(d.Mountpoint) != nil {
+	if option := d.unboundOption(q.Client); option != "" && s.Tenants.Of(d.Mountpoint) != nil {
 		return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, Reason: fmt.Sprintf(
-			"the cafile for all listeners does not identify users of the tenant %q; set listener.%s.cafile to the tenant's CA", d.Mountpoint, d.Info.Name)}, nil
+			"the user name comes from a certificate whose CA is not bound to the tenant %q; use a CA of this tenant alone, and set listener.%s.%s", d.Mountpoint, d.Info.Name, option)}, nil
 	}
 	if q.AuthState == nil && d.acceptsIdentity(q.Client) {
 		return hook.Verdict{Decision: hook.OK, Reason: "the user name comes from a client certificate, and accept_certificate_identity is on for " + d.Info.Name}, nil

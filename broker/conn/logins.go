@@ -209,8 +209,8 @@ func (l *logins) len() int64 {
 // enter counts a new connection as a login, and closes another one if there are too many.
 func (l *Listener) enter(c *Conn, now time.Time) {
 	free, limit := math.MaxInt32, ""
-	if l.Free != nil && !quota.May(l.logins.len(), 1) { // a few logins are always permitted
-		free, limit = l.Free()
+	if l.FreeForLogins != nil && !quota.May(l.logins.len(), 1) { // a few logins are always permitted
+		free, limit = l.FreeForLogins()
 	}
 	hold, fits := ListenerMemory{c.srv, l}.Admit()
 	if !fits {

@@ -125,10 +125,10 @@ func (s *Server) Wait() { s.tasks.Wait() }
 type Listener struct {
 	Info           hook.ListenerInfo
 	Mountpoint     string
-	Versions       []int       // allowed level bytes: 3, 4, 5, 131, 132
-	Anonymous      atomic.Bool // allow_anonymous_override
-	AcceptIdentity atomic.Bool // accept_certificate_identity
-	InheritsCA     atomic.Bool // its cafile is not bound to its mountpoint, see listener.Spec.IdentityCA
+	Versions       []int                        // allowed level bytes: 3, 4, 5, 131, 132
+	Anonymous      atomic.Bool                  // allow_anonymous_override
+	AcceptIdentity atomic.Bool                  // accept_certificate_identity
+	Unbound        atomic.Pointer[UnboundNames] // may be nil
 	ClientIDs      ClientIDs
 	InProcess      bool // its clients are within the broker: its chain is asked even where anonymous clients are accepted
 	AutoSubscribe  bool // Settings.AutoSubscribe applies to its clients
@@ -140,12 +140,30 @@ type Listener struct {
 	// Free returns how many more connections the listener takes, and the limit that says so;
 	// nil = any number.
 	Free func() (n int, limit string)
+	// FreeForLogins is the same for connections that are not logged in.
+	FreeForLogins func() (n int, limit string)
 	// Fallback is nil except for some in-process clients.
 	Fallback Fallback
 
 	infos  internTable[hook.ListenerInfo]
 	logins logins
 	slots  atomic.Pointer[ledger.Pool] // see Server.slots
+}
+
+// UnboundNames has the options that a listener must set itself before its proven user names count in a tenant, for
+// clients with and without a certificate; "" = none. See listener.Client.Unbound.
+type UnboundNames struct{ WithCertificate, Without string }
+
+// unboundOption returns the option of UnboundNames that applies to a client, or "".
+func (l *Listener) unboundOption(c *hook.Client) string {
+	switch x := l.Unbound.Load(); {
+	case x == nil || !c.Proven:
+		return ""
+	case c.Through().Cert != nil:
+		return x.WithCertificate
+	default:
+		return x.Without
+	}
 }
 
 // acceptsIdentity reports whether a client is authenticated by its certificate alone.

@@ -56,11 +56,20 @@ type openListener struct {
 	name        string // "tcp.default"
 	spec        listener.Spec
 	auth, authz []string
+	caFile      string // see listener.Client.IdentityCA
+	inheritsCA  bool
 	client      listener.Client // zero for HTTP
 	web         *listener.Web   // nil for MQTT
 	listener    *listener.Listener
 	settings    *conn.Listener             // its settings for connections; nil for HTTP
 	chain       atomic.Pointer[hook.Chain] // nil for HTTP
+}
+
+// bindNames notes which sources of user names the listener has set itself.
+func (l *openListener) bindNames(spec *listener.Spec, c *listener.Client) {
+	l.caFile, l.inheritsCA = c.IdentityCA(spec)
+	with, without := c.Unbound(spec)
+	l.settings.Unbound.Store(&conn.UnboundNames{WithCertificate: with, Without: without})
 }
 
 func (l *openListener) close() {
@@ -226,13 +235,14 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 		WebSocket:     spec.WebSocket != nil,
 		AutoSubscribe: true,
 		Free:          func() (int, string) { return open.Load().Free() },
+		FreeForLogins: func() (int, string) { return open.Load().FreeForLogins() },
 	}
 	settings.ClientIDs = conn.ClientIDs{Required: !c.EmptyClientID, Prefix: c.ClientIDPrefix, FromUsername: c.UsernameAsID}
 	settings.Anonymous.Store(c.Anonymous)
 	settings.AcceptIdentity.Store(c.AcceptIdentity)
-	_, inherited := spec.IdentityCA()
-	settings.InheritsCA.Store(inherited)
 	d.settings, d.spec.Memory = settings, conn.ListenerMemory{Server: ls.server, Listener: settings}
+	d.spec.OfTenant = func() bool { return ls.server.Tenants.Of(settings.Mountpoint) != nil }
+	d.bindNames(&spec, &c)
 	ls.opened.Store(spec.Name, &settings.Info)
 	serve := func(nc engine.NetConn, p listener.Peer) {
 		peer := &hook.Client{Peer: p.Remote, Username: p.Identity, HasUser: p.Identity != "", Proven: p.Identity != "",
@@ -258,7 +268,8 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 func (ls *Listeners) applySpecs(cfg *Config) {
 	for _, d := range ls.all {
 		spec := d.spec
-		if declared, ok := cfg.Listeners.Find(d.name); ok {
+		declared, ok := cfg.Listeners.Find(d.name)
+		if ok {
 			spec = declared.Spec
 			if declared.Client != nil && d.settings != nil {
 				d.client.Anonymous = declared.Client.Anonymous
@@ -268,9 +279,9 @@ func (ls *Listeners) applySpecs(cfg *Config) {
 			}
 		}
 		spec.Refresh, spec.Timeout = cfg.Listeners.Refresh, cfg.Listeners.ConnectTimeout
-		if ls.applySpec(d, spec) == nil && d.settings != nil { // applySpec reports the error
-			_, inherited := spec.IdentityCA()
-			d.settings.InheritsCA.Store(inherited)
+		err := ls.applySpec(d, spec)                                                      // it reports the error
+		if declared.Client != nil && d.settings != nil && (err == nil || !d.inheritsCA) { // after an error the old cafile is still active
+			d.bindNames(&spec, declared.Client)
 		}
 		d.spec.TLS, d.spec.Identity, d.spec.WebSocket = spec.TLS, spec.Identity, spec.WebSocket
 		d.spec.Proxy, d.spec.MaxConnections, d.spec.MaxRate = spec.Proxy, spec.MaxConnections, spec.MaxRate
@@ -319,8 +330,7 @@ func (ls *Listeners) LoginPolicies() (list []LoginPolicy) {
 	defer ls.mu.Unlock()
 	for _, d := range ls.all {
 		if d.settings != nil {
-			file, inherited := d.spec.IdentityCA()
-			list = append(list, LoginPolicy{d.name, d.settings.Mountpoint, d.auth, d.settings.Anonymous.Load(), file, inherited})
+			list = append(list, LoginPolicy{d.name, d.settings.Mountpoint, d.auth, d.settings.Anonymous.Load(), d.caFile, d.inheritsCA})
 		}
 	}
 	return list

@@ -99,7 +99,7 @@ func (l *Listener) admit(c net.Conn) {
 // excessHandshakeLocked returns the handshake to cancel if the pending ones hold too many of the free connections, or next does not
 // fit into memory. Otherwise, and if they are few, it returns nil. A client that completes its handshake is unlikely to be chosen.
 func (l *Listener) excessHandshakeLocked(next *handshake, fits bool) *handshake {
-	free, _ := l.freeLocked()
+	free, _ := l.freeLocked(true)
 	n := int64(len(l.pending.network))
 	hasConnection := quota.May(n, int64(free)+1)
 	if l.guard != nil || hasConnection && (fits || quota.May(n, 1)) {

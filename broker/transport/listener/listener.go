@@ -33,7 +33,10 @@ type Spec struct {
 	MaxDescriptor int
 	// Guard, if set, makes room for new connections by closing old ones that the server has not
 	// protected, see portguard.Of. No connection waits for MaxConnections then. Not with AcceptRaw.
-	Guard     *portguard.Limits
+	Guard *portguard.Limits
+	// OfTenant reports whether the listener belongs to a tenant. Its connections that are not logged in then get less of the limits that
+	// all listeners share, because the tenant's own limit does not count them. It must not block, and may be nil.
+	OfTenant  func() bool
 	Buffers   Buffers
 	TLS       *TLS       // nil = off
 	Identity  bool       // the client's certificate sets Peer.Identity
@@ -236,12 +239,28 @@ func (l *Listener) Free() (n int, limit string) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.freeLocked()
+	return l.freeLocked(false)
 }
 
-// freeLocked is Free for callers that hold mu.
-func (l *Listener) freeLocked() (n int, limit string) {
+// FreeForLogins is Free for connections that are not logged in. See Spec.OfTenant.
+func (l *Listener) FreeForLogins() (n int, limit string) {
+	if l == nil {
+		return unlimited, ""
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.freeLocked(true)
+}
+
+// tenantLoginDivisor turns the nine tenths of package quota into a third.
+const tenantLoginDivisor = 18
+
+// freeLocked is Free or FreeForLogins for callers that hold mu.
+func (l *Listener) freeLocked(forLogins bool) (n int, limit string) {
 	n, limit = l.spec.Limits.free(l.spec.MaxDescriptor)
+	if forLogins && l.spec.OfTenant != nil && l.spec.OfTenant() {
+		n /= tenantLoginDivisor
+	}
 	if l.max > 0 && l.max-l.active < n {
 		n, limit = l.max-l.active, "listener."+l.spec.Name+".max_connections"
 	}

@@ -37,8 +37,7 @@ type TLS struct {
 	// of Gate does not count.
 	HandshakeTimeout time.Duration `key:"tls_handshake_timeout" default:"5000" mosquitto:"90000" risk:"connections that never finish the handshake are kept for a long time" unit:"ms" range:"1.." reload:"live" doc:"Time limit for the TLS handshake. A wait behind other handshakes is timed separately, with the same limit."`
 
-	fields      CertificateFields // zero for HTTPS
-	inheritedCA bool
+	fields CertificateFields // zero for HTTPS
 }
 
 // check reports errors that involve several settings. key is the name of the listener's setting.
@@ -55,17 +54,6 @@ func (t *TLS) check(key string, report func(key, text, remedy string)) {
 	if t.CRLFile != "" && t.CAFile == "" {
 		report(key+".crlfile", "crlfile without cafile cannot be verified", "set cafile to the CAs that sign the CRLs")
 	}
-}
-
-// Inherit implements conf.Heir.
-func (t *TLS) Inherit(option string) { t.inheritedCA = t.inheritedCA || option == "cafile" }
-
-// IdentityCA returns the cafile whose certificates name users, or "". inherited is set if it is the default for all listeners.
-func (s *Spec) IdentityCA() (file string, inherited bool) {
-	if s.TLS == nil || !s.Identity {
-		return "", false
-	}
-	return s.TLS.CAFile, s.TLS.inheritedCA
 }
 
 // handshakeTLS does the TLS handshake. Only handshakes that the broker computes hold a slot of Gate. One

@@ -89,6 +89,15 @@ var resources = []resource{
 		}
 		return err
 	}, set: []string{"global_max_clients=100"}},
+	{name: "global_max_connections", exhaust: func(x *tenant) bool {
+		for range 600 { // they never log in
+			nc, err := net.Dial("tcp", x.broker.Ready["tcp.acme"])
+			x.check(err)
+			x.t.Cleanup(func() { _ = nc.Close() })
+			time.Sleep(time.Millisecond)
+		}
+		return timetest.Until(3*time.Second, func() bool { return x.counted("socket_open")-x.counted("socket_close") < 250 })
+	}, set: []string{"global_max_connections=500"}},
 	{name: "wildcard patterns", exhaust: func(x *tenant) bool {
 		c, levels := x.client(), strings.NewReplacer("0", "a/", "1", "+/")
 		return refused(1000, func(i int) error { return c.subscribe(levels.Replace(fmt.Sprintf("%0100b+", i))) })

@@ -3,6 +3,7 @@ package security
 import (
 	"crypto/tls"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -110,4 +111,26 @@ func TestTenant_CertificateAuthority(t *testing.T) {
 	r.Command("set", "listener.ssl.beta.cafile="+ca.CertFile)
 	expect(mqtt.Success)
 	r.Says("doctor", "shares a CA with listener.ssl.all")
+}
+
+// TestTenant_NameFromProxy: a tenant's listener takes the name in a PROXY header only if it says so itself, although that is the default.
+func TestTenant_NameFromProxy(t *testing.T) {
+	r := e2etest.Serve(t, e2etest.Quickstart, append(e2etest.AnyPort, "acl.acl_file="+e2etest.Path("conf/quickstart.acl"), "allow_anonymous=off",
+		"listener.tcp.beta=127.0.0.1:0", "listener.tcp.beta.mountpoint=beta", "listener.tcp.beta.proxy_protocol=on", "listener.accept_certificate_identity=on")...)
+	r.Says("tenant add mountpoint=beta", "Done")
+	const header = "\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x1b" + "\xc0\x00\x02\x01\xc0\x00\x02\x02\x00\x01\x00\x02" +
+		"\x20\x00\x0c\x07\x00\x00\x00\x00" + "\x22\x00\x04door" // a verified certificate, and its common name
+	for _, want := range []mqtt.ReasonCode{mqtt.NotAuthorized, mqtt.Success} {
+		nc, err := net.Dial("tcp", r.Ready["tcp.beta"])
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := brokertest.NewClient(t, nc, mqtt.V5)
+		c.Raw([]byte(header))
+		if ack := c.Connect(packet.Connect{Version: mqtt.V5, ClientID: "c"}); ack.Code != want {
+			t.Errorf("got %v, want %v", ack.Code, want)
+		}
+		c.Close()
+		r.Command("set", "listener.tcp.beta.proxy_protocol_use_cn_as_username=on")
+	}
 }
