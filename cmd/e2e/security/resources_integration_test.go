@@ -90,14 +90,21 @@ var resources = []resource{
 		return err
 	}, set: []string{"global_max_clients=100"}},
 	{name: "global_max_connections", exhaust: func(x *tenant) bool {
-		for range 600 { // they never log in
+		var closed atomic.Int32
+		for i := range int32(600) { // they never log in
 			nc, err := net.Dial("tcp", x.broker.Ready["tcp.acme"])
 			x.check(err)
 			x.t.Cleanup(func() { _ = nc.Close() })
-			time.Sleep(time.Millisecond)
+			go func() {
+				_, _ = io.Copy(io.Discard, nc)
+				closed.Add(1)
+			}()
+			if !timetest.Until(time.Minute, func() bool { return i-closed.Load() < 250 }) {
+				return false
+			}
 		}
-		return timetest.Until(3*time.Second, func() bool { return x.counted("socket_open")-x.counted("socket_close") < 250 })
-	}, set: []string{"global_max_connections=500"}},
+		return true
+	}, set: []string{"global_max_connections=500", "mqtt_connect_timeout=300000"}},
 	{name: "wildcard patterns", exhaust: func(x *tenant) bool {
 		c, levels := x.client(), strings.NewReplacer("0", "a/", "1", "+/")
 		return refused(1000, func(i int) error { return c.subscribe(levels.Replace(fmt.Sprintf("%0100b+", i))) })
