@@ -125,10 +125,9 @@ func (s *Server) Wait() { s.tasks.Wait() }
 type Listener struct {
 	Info           hook.ListenerInfo
 	Mountpoint     string
-	Versions       []int                        // allowed level bytes: 3, 4, 5, 131, 132
-	Anonymous      atomic.Bool                  // allow_anonymous_override
-	AcceptIdentity atomic.Bool                  // accept_certificate_identity
-	Unbound        atomic.Pointer[UnboundNames] // may be nil
+	Versions       []int       // allowed level bytes: 3, 4, 5, 131, 132
+	Anonymous      atomic.Bool // allow_anonymous_override
+	AcceptIdentity atomic.Bool // accept_certificate_identity
 	ClientIDs      ClientIDs
 	InProcess      bool // its clients are within the broker: its chain is asked even where anonymous clients are accepted
 	AutoSubscribe  bool // Settings.AutoSubscribe applies to its clients
@@ -150,30 +149,14 @@ type Listener struct {
 	slots  atomic.Pointer[ledger.Pool] // see Server.slots
 }
 
-// UnboundNames has the options that a listener must set itself before its proven user names count in a tenant, for
-// clients with and without a certificate; "" = none. See listener.Client.Unbound.
-type UnboundNames struct{ WithCertificate, Without string }
-
-// unboundOption returns the option of UnboundNames that applies to a client, or "".
-func (l *Listener) unboundOption(c *hook.Client) string {
-	switch x := l.Unbound.Load(); {
-	case x == nil || !c.Proven:
-		return ""
-	case c.Through().Cert != nil:
-		return x.WithCertificate
-	default:
-		return x.Without
-	}
-}
-
 // acceptsIdentity reports whether a client is authenticated by its certificate alone.
 func (l *Listener) acceptsIdentity(c *hook.Client) bool { return c.Proven && l.AcceptIdentity.Load() }
 
 // At returns Info with the address that a client has connected to, and the client's certificate, if
-// any.
-func (l *Listener) At(addr netip.AddrPort, cert *x509.Certificate) *hook.ListenerInfo {
+// any. For unbound, see hook.ListenerInfo.
+func (l *Listener) At(addr netip.AddrPort, cert *x509.Certificate, unbound string) *hook.ListenerInfo {
 	i := l.Info
-	i.Addr, i.Cert = addr, cert
+	i.Addr, i.Cert, i.Unbound = addr, cert, unbound
 	if cert != nil { // of one client
 		own := i
 		return &own

@@ -56,20 +56,11 @@ type openListener struct {
 	name        string // "tcp.default"
 	spec        listener.Spec
 	auth, authz []string
-	caFile      string // see listener.Client.IdentityCA
-	inheritsCA  bool
 	client      listener.Client // zero for HTTP
 	web         *listener.Web   // nil for MQTT
 	listener    *listener.Listener
 	settings    *conn.Listener             // its settings for connections; nil for HTTP
 	chain       atomic.Pointer[hook.Chain] // nil for HTTP
-}
-
-// bindNames notes which sources of user names the listener has set itself.
-func (l *openListener) bindNames(spec *listener.Spec, c *listener.Client) {
-	l.caFile, l.inheritsCA = c.IdentityCA(spec)
-	with, without := c.Unbound(spec)
-	l.settings.Unbound.Store(&conn.UnboundNames{WithCertificate: with, Without: without})
 }
 
 func (l *openListener) close() {
@@ -242,11 +233,10 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 	settings.AcceptIdentity.Store(c.AcceptIdentity)
 	d.settings, d.spec.Memory = settings, conn.ListenerMemory{Server: ls.server, Listener: settings}
 	d.spec.OfTenant = func() bool { return ls.server.Tenants.Of(settings.Mountpoint) != nil }
-	d.bindNames(&spec, &c)
 	ls.opened.Store(spec.Name, &settings.Info)
 	serve := func(nc engine.NetConn, p listener.Peer) {
 		peer := &hook.Client{Peer: p.Remote, Username: p.Identity, HasUser: p.Identity != "", Proven: p.Identity != "",
-			Key: mqtt.SessionKey{ClientID: p.ClientID}, Listener: settings.At(p.Local, p.Cert)}
+			Key: mqtt.SessionKey{ClientID: p.ClientID}, Listener: settings.At(p.Local, p.Cert, p.Unbound)}
 		if p.Cert != nil && len(ls.server.Tenants.All()) > 0 {
 			peer.Listener.CertBytes = listener.CertificateBytes(p.Cert)
 		}
@@ -268,8 +258,7 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 func (ls *Listeners) applySpecs(cfg *Config) {
 	for _, d := range ls.all {
 		spec := d.spec
-		declared, ok := cfg.Listeners.Find(d.name)
-		if ok {
+		if declared, ok := cfg.Listeners.Find(d.name); ok {
 			spec = declared.Spec
 			if declared.Client != nil && d.settings != nil {
 				d.client.Anonymous = declared.Client.Anonymous
@@ -279,10 +268,7 @@ func (ls *Listeners) applySpecs(cfg *Config) {
 			}
 		}
 		spec.Refresh, spec.Timeout = cfg.Listeners.Refresh, cfg.Listeners.ConnectTimeout
-		err := ls.applySpec(d, spec)                                                      // it reports the error
-		if declared.Client != nil && d.settings != nil && (err == nil || !d.inheritsCA) { // after an error the old cafile is still active
-			d.bindNames(&spec, declared.Client)
-		}
+		_ = ls.applySpec(d, spec) // applySpec reports the error
 		d.spec.TLS, d.spec.Identity, d.spec.WebSocket = spec.TLS, spec.Identity, spec.WebSocket
 		d.spec.Proxy, d.spec.MaxConnections, d.spec.MaxRate = spec.Proxy, spec.MaxConnections, spec.MaxRate
 		d.spec.Refresh, d.spec.Timeout = spec.Refresh, spec.Timeout
@@ -330,7 +316,8 @@ func (ls *Listeners) LoginPolicies() (list []LoginPolicy) {
 	defer ls.mu.Unlock()
 	for _, d := range ls.all {
 		if d.settings != nil {
-			list = append(list, LoginPolicy{d.name, d.settings.Mountpoint, d.auth, d.settings.Anonymous.Load(), d.caFile, d.inheritsCA})
+			file, inherited := d.spec.IdentityCA()
+			list = append(list, LoginPolicy{d.name, d.settings.Mountpoint, d.auth, d.settings.Anonymous.Load(), file, inherited})
 		}
 	}
 	return list

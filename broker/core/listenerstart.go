@@ -27,7 +27,7 @@ func listenerStartFlags() []admin.Flag {
 		on("forward_connection_opts", "pass the listener and the certificate to plugins"),
 		on("ipv6_only", "with the address ::, do not accept IPv4"),
 		on("proxy_protocol", "require a PROXY header, version 1 or 2"),
-		on("proxy_protocol_use_cn_as_username", "use the name in the PROXY header as user name (default true)"),
+		on("proxy_protocol_use_cn_as_username", "use the name in the PROXY header as user name (default true; a tenant needs the flag)"),
 		on("http", "serve HTTP instead of MQTT"),
 		on("https", "same as --http --ssl"),
 		val("http_modules", "HTTP modules to serve, separated by commas (default: those of http_modules)"),

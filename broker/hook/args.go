@@ -148,6 +148,8 @@ type ListenerInfo struct {
 	// CertNames stands in for the names of Cert in a recorded event.
 	CertNames *tlsconfig.Names
 	Chain     *atomic.Pointer[Chain] // the listener's active chain, for Client.MayReceive; nil = no restriction
+	// Unbound is the option that has proven the user name, if the listener does not set it itself. A tenant refuses such a name.
+	Unbound string
 }
 
 // Properties are the MQTT 5.0 properties of a packet. The zero value of a field means that the

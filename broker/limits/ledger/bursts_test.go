@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestBursts: a tenant gets half of a pool beside a greedy one, and any number of tenants get little more than that together.
+// TestBursts: beside a greedy tenant, the user of another gets nine tenths of half of a pool. All tenants together stay bounded.
 func TestBursts(t *testing.T) {
 	l := &Ledger{IsTenant: func(string) bool { return true }}
 	p := l.Pool(Budget{Name: "logins", Resource: Slots, Bursts: true, Limit: func() int64 { return 1000 }})
@@ -13,7 +13,7 @@ func TestBursts(t *testing.T) {
 		for p.Reserve(Mountpoint(fmt.Sprint(i)), 1) == nil {
 		}
 	}
-	if p.UsedIn("1") != 500 || p.Used() != 1500 {
+	if p.UsedIn("1") != 450 || p.Used() != 1500 {
 		t.Errorf("the second tenant has %d, and all have %d", p.UsedIn("1"), p.Used())
 	}
 }

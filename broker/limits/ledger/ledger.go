@@ -182,7 +182,7 @@ func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 	case n <= 0:
 	case tenantLimit >= 0 && p.tenants[mountpoint]+n > tenantLimit:
 		return ErrTenantLimit
-	case tenant && b.Bursts && p.withinEqualPart(mountpoint, n, limit):
+	case tenant && b.Bursts && p.withinEqualPart(who, mountpoint, n, limit):
 	case n > free:
 		return ErrFull
 	case n > room:
@@ -196,13 +196,13 @@ func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 	return nil
 }
 
-// withinEqualPart reports whether Budget.Bursts permits a tenant n more. Called with mu held.
-func (p *Pool) withinEqualPart(mountpoint string, n, limit int64) bool {
+// withinEqualPart reports whether Budget.Bursts permits a principal of a tenant n more. Called with mu held.
+func (p *Pool) withinEqualPart(who mqtt.Principal, mountpoint string, n, limit int64) bool {
 	has, users := p.tenants[mountpoint], int64(len(p.tenants))
 	if has == 0 {
 		users++
 	}
-	return has+n <= limit/max(2, users) && p.Used()+n <= limit+limit/2
+	return n <= quota.Room(p.principals[who], limit/max(2, users)-has) && p.Used()+n <= limit+limit/2
 }
 
 // Charge adds n, which may be negative, whatever the limits. It is for what cannot be refused any more, such as restored

@@ -324,7 +324,7 @@ func (e explainer) explain(c *admin.Call) (*explanation, error) {
 		if err != nil {
 			return nil, err
 		}
-		x.client.Listener = x.listener.At(x.listener.Info.Addr, cert)
+		x.client.Listener = x.listener.At(x.listener.Info.Addr, cert, "")
 		username, clientID, err := cmp.Or(lis.Certificates, new(listener.TLS)).Identify(cert, lis.Proven)
 		if err != nil {
 			return nil, err
@@ -333,6 +333,9 @@ func (e explainer) explain(c *admin.Call) (*explanation, error) {
 		if lis.Proven {
 			x.client.Username, x.client.HasUser, x.client.Proven = username, true, true
 		}
+	}
+	if x.client.Proven && lis.Certificates != nil {
+		x.client.Listener = x.listener.At(x.listener.Info.Addr, x.client.Listener.Cert, lis.Certificates.Unbound())
 	}
 	if a := c.Arg("address"); a != "" {
 		ip, err := netip.ParseAddr(a)

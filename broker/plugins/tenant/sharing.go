@@ -65,7 +65,7 @@ func declared(cfg *conf.Result) (list []broker.LoginPolicy) {
 	for _, d := range broker.Core(cfg).Listeners.Declared() {
 		if c := d.Client; c != nil {
 			l := broker.LoginPolicy{Listener: d.Spec.Name, Mountpoint: string(c.Mountpoint), AuthPlugins: c.AuthPlugins}
-			l.CAFile, l.InheritsCA = c.IdentityCA(&d.Spec)
+			l.CAFile, l.InheritsCA = d.Spec.IdentityCA()
 			list = append(list, l)
 		}
 	}

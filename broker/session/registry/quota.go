@@ -203,7 +203,11 @@ func (r *Registry) mayConnect(n *Connection, c *Client) error {
 	strict := n.Expiry > 0 && r.Overdrawn(n.Info.Key.Mountpoint) // what outlasts the connection adds up over all sessions
 	if size := willBytes(n.Will); (size > smallMessage || strict && n.Will != nil && n.Will.Delay > 0) && !(exists && size <= willBytes(c.will)) {
 		more += size
-		if r.pools.wills.Check(Payer(n.Info), largeWillBytes(n.Will)) != nil {
+		growth := largeWillBytes(n.Will)
+		if exists {
+			growth -= largeWillBytes(c.will)
+		}
+		if r.pools.wills.Check(Payer(n.Info), growth) != nil {
 			return ErrLargeWills
 		}
 	}

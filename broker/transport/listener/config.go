@@ -78,8 +78,6 @@ type WSS struct {
 
 // Client holds the settings that all MQTT listeners share.
 type Client struct {
-	own []string // see Own
-
 	// MaxConnections of 0 is unlimited.
 	MaxConnections int           `key:"max_connections" default:"10000" mosquitto:"infinity" range:"0.." words:"infinity=0" reload:"live" doc:"Maximum number of concurrent connections. Further connections wait in the accept queue. A single user can use nine tenths of them; the rest is reserved for others, see share_connections."`
 	MaxRate        int           `key:"max_connection_rate" default:"0" range:"0..1000000" unit:"connections" words:"infinity=0" reload:"live" doc:"Maximum number of new connections per second. Further connections wait in the accept queue, before any TLS handshake or login. 0 = unlimited."`

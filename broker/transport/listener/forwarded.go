@@ -14,6 +14,8 @@ type Forwarded struct {
 	UseName bool      `key:"proxy_xff_use_cn_as_username" default:"off" reload:"live" doc:"Use the header proxy_xff_cn_header, set by a trusted proxy, as the user name instead of the one in CONNECT. Plugins still authenticate the client. Requires proxy_xff_support."`
 	// NameHeader is compared without regard to case.
 	NameHeader string `key:"proxy_xff_cn_header" default:"x-ssl-client-cn" reload:"live" doc:"Header with the common name of the client's certificate."`
+
+	ownName bool // see Own
 }
 
 // check reports errors that involve several settings.

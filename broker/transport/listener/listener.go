@@ -108,6 +108,8 @@ type Peer struct {
 	Identity string
 	// ClientID is the client identifier from the certificate, or "".
 	ClientID string
+	// Unbound is the option that has given Identity, if the listener does not set it itself; otherwise "".
+	Unbound string
 }
 
 // State is the state of a listener.

@@ -17,6 +17,8 @@ import (
 type Proxy struct {
 	Header  bool `key:"proxy_protocol" default:"off" reload:"live" doc:"Require a PROXY protocol header, version 1 or 2, on each connection and take the client address from it. Make sure that only the proxy can reach this listener."`
 	UseName bool `key:"proxy_protocol_use_cn_as_username" default:"on" reload:"live" doc:"Use the common name in the PROXY header, from the certificate that the proxy verified, as the user name instead of the one in CONNECT. Plugins still authenticate the client. Has no effect on HTTP listeners."`
+
+	ownName bool // see Own
 }
 
 // Bounds of a header's length in bytes.
@@ -54,6 +56,7 @@ func (e *handshake) readProxyHeader(o Proxy) error {
 		if e.peer.Identity, err = commonName(h); err != nil {
 			return fmt.Errorf("proxy protocol: %w", err)
 		}
+		e.peer.Unbound = unbound(optionProxyName, o.ownName || e.peer.Identity == "")
 	}
 	return nil
 }

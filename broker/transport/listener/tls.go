@@ -2,7 +2,6 @@ package listener
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -38,6 +37,7 @@ type TLS struct {
 	HandshakeTimeout time.Duration `key:"tls_handshake_timeout" default:"5000" mosquitto:"90000" risk:"connections that never finish the handshake are kept for a long time" unit:"ms" range:"1.." reload:"live" doc:"Time limit for the TLS handshake. A wait behind other handshakes is timed separately, with the same limit."`
 
 	fields CertificateFields // zero for HTTPS
+	ownCA  bool              // see Own
 }
 
 // check reports errors that involve several settings. key is the name of the listener's setting.
@@ -73,6 +73,7 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	}
 	from := &handshakeConn{Conn: socket.WithRawCalls(e.conn), unread: header, hello: header, last: make([]byte, 0, alertSize)}
 	limit := e.peer.Since.Add(s.timeout)
+	latest := limit.Add(2 * s.timeout) // to which waiting for slots can move the limit
 	from.gate = e.listener.spec.Gate
 	from.received = func(n int) error {
 		err := e.receivedTLS(n)
@@ -84,7 +85,7 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	from.acquire = func(g *Gate) error {
 		e.hasHello = true
 		from.releaseSlot()
-		waited, err := g.acquire(s.timeout, e.cancelled)
+		waited, err := g.acquire(min(s.timeout, latest.Sub(limit)), e.cancelled)
 		if err == nil {
 			from.held, limit = g, limit.Add(waited)
 			e.deadline(limit)
@@ -108,7 +109,10 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	e.peer.Cert = list[0]
 	e.listener.certs.tracker.add(e.base, clientCerts{list, chains}, s)
 	username, clientID, err := s.options.Identify(list[0], s.identity)
-	e.peer.Identity, e.peer.ClientID = cmp.Or(username, e.peer.Identity), clientID // a proxy may have named the user
+	if username != "" { // otherwise a proxy may have named the user
+		e.peer.Identity, e.peer.Unbound = username, s.options.Unbound()
+	}
+	e.peer.ClientID = clientID
 	return err
 }
 

@@ -130,7 +130,7 @@ func (e *handshake) checkHeaders(o *WebSocket, r *request) error {
 		if len(r.names) > 1 || r.names[0] == "" {
 			return reject(http.StatusBadRequest, fmt.Sprintf("header %s is empty or present twice", o.NameHeader))
 		}
-		e.peer.Identity = r.names[0]
+		e.peer.Identity, e.peer.Unbound = r.names[0], unbound(optionForwardedName, o.ownName)
 	}
 	if len(r.forwarded) == 0 {
 		return nil // a request of the proxy itself
