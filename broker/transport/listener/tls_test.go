@@ -568,7 +568,8 @@ func TestOpenWeb_HandshakeFlood(t *testing.T) {
 	large := ca.Client()
 	large.NextProtos = slices.Repeat([]string{strings.Repeat("p", 200)}, 100)
 	go dial(large)
-	if next(t, failed) == nil || next(t, failed) == nil || !timetest.Until(patience, func() bool { return gate.Waiting() == 0 }) {
+	first, second := next(t, failed), next(t, failed)
+	if first == nil || second == nil || !timetest.Until(patience, func() bool { return gate.Waiting() == 0 }) {
 		t.Errorf("%d handshakes wait", gate.Waiting())
 	}
 }
