@@ -313,6 +313,14 @@ func (r *Router) Barrier() (lastID uint64) {
 	return r.cluster.ids.Load()
 }
 
+// Routing calls f, for which Barrier waits as for a message that is being routed. Calls may nest. f must not wait for a commit.
+func (r *Router) Routing(f func()) {
+	if r.cluster != nil {
+		defer r.cluster.sections.leave(r.cluster.sections.enter())
+	}
+	f()
+}
+
 // sections counts running operations, so that wait can wait for those that have begun before
 // (sleepable read-copy update, McKenney 2006). Safe for concurrent use.
 type sections struct {

@@ -6,9 +6,12 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/peer"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
@@ -30,7 +33,8 @@ type Events struct {
 	Link func(n membership.Node, open bool)
 	// Leaving is called repeatedly for a peer that is no member, until it returns false.
 	Leaving func(n membership.Node) bool
-	// Removing is called after that, while the table still has the peer's records. Removed follows without them.
+	// Removing is called after that, while the table still has the peer's records. Removed follows without them,
+	// and must lead to a call of Retire.
 	Removing, Removed func(p *peer.Peer)
 	// Opened is called when a peer begins to take messages.
 	Opened func(membership.Node)
@@ -40,12 +44,13 @@ type Events struct {
 type Members struct {
 	Events Events // set before Load
 
-	node  *local.Node
-	table *table.Table
-	links *peer.Links
-	mesh  *link.Mesh
-	peers atomic.Pointer[map[membership.Node]*peer.Peer] // replaced under the table's lock
-	split atomic.Pointer[split]
+	node     *local.Node
+	table    *table.Table
+	links    *peer.Links
+	mesh     *link.Mesh
+	peers    atomic.Pointer[map[membership.Node]*peer.Peer] // replaced under the table's lock
+	split    atomic.Pointer[split]
+	retiring sync.Map // of *peer.Peer by node, from Events.Removed until Retire
 
 	view     *membership.View
 	saved    []byte                       // the record format.Members
@@ -137,6 +142,32 @@ func (m *Members) Peer(n membership.Node) *peer.Peer { return m.Peers()[n] }
 // Peers returns all peers, which the caller must not change. It needs no lock.
 func (m *Members) Peers() map[membership.Node]*peer.Peer { return *m.peers.Load() }
 
+// Pass is peer.Peer.Pass for a node. It returns false if the node is no peer, unless it was one earlier in the same call
+// of router.Router.Routing. It needs no lock.
+func (m *Members) Pass(now time.Time, n membership.Node, to peer.Address, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) (ok bool) {
+	m.node.Router.Routing(func() {
+		p := m.Peer(n)
+		if p == nil {
+			found, _ := m.retiring.Load(n)
+			p, _ = found.(*peer.Peer)
+		}
+		if ok = p != nil; ok {
+			p.Pass(now, to, msg, d, b)
+		}
+	})
+	return ok
+}
+
+// Retire waits until no sender can add to the handoff queue of a removed peer. Called without a lock.
+func (m *Members) Retire(p *peer.Peer) {
+	m.table.Lock()
+	//lint:ignore SA2001 waits for the end of the update that has removed the peer
+	m.table.Unlock()
+	m.node.Router.Barrier() // for senders that have chosen the node
+	m.retiring.CompareAndDelete(p.ID, p)
+	m.node.Router.Barrier() // for calls of Pass that have found it since
+}
+
 // Reachable returns the peers that take messages, in the order of their numbers. It needs no lock.
 func (m *Members) Reachable() (nodes []membership.Node) {
 	for n, p := range m.Peers() {
@@ -207,6 +238,7 @@ func (m *Members) update() error {
 	m.table.Members(now, ids)
 	m.table.Apply()
 	for _, p := range left {
+		m.retiring.Store(p.ID, p)
 		m.Events.Removed(p)
 		peers := maps.Clone(m.Peers())
 		delete(peers, p.ID)

@@ -44,13 +44,14 @@ type Peer struct {
 	// Gossiped is when gossip last came from it. Guarded by the table's lock.
 	Gossiped time.Time
 
-	links  *Links
-	node   *local.Node        // links.Node
-	origin uint32             // mqtt.Message.Origin of its messages
-	logs   [2]mqtt.SessionKey // the handoff queue in the store, by class
-	pools  pools
-	soon   local.Throttle // of wake
-	newest atomic.Uint32  // see SetNewest
+	links   *Links
+	node    *local.Node        // links.Node
+	origin  uint32             // mqtt.Message.Origin of its messages
+	logs    [2]mqtt.SessionKey // the handoff queue in the store, by class
+	pools   pools
+	soon    local.Throttle // of wake
+	newest  atomic.Uint32  // see SetNewest
+	logging atomic.Int64   // messages whose commits to the handoff queue have not ended, and calls that may add some
 
 	mu           sync.Mutex // guards what follows
 	channels     []*channel // only appended to, so a copy of the slice may be used without the lock
@@ -65,7 +66,7 @@ type Peer struct {
 	changed      time.Time // when the last link began or ended; zero = there was none in this incarnation
 	dirty        bool      // a call of Flush or Fill is pending
 	paced        bool      // the last acknowledgement had ackPaced
-	removal      *removal  // nil until Remove takes the messages of the channels
+	removed      bool      // Remove has taken the messages of the channels; any later one is dropped and counted
 }
 
 // pools are the peer's parts of the ledger. Only the first one counts the default mountpoint.
@@ -348,6 +349,8 @@ func (p *Peer) SetNewest(incarnation uint32) { p.newest.Store(incarnation) }
 
 // Detach is called when the link has ended. Messages for which publishers wait go to the handoff queue.
 func (p *Peer) Detach() {
+	p.logging.Add(1)
+	defer p.logging.Add(-1)
 	p.mu.Lock()
 	p.conn, p.takes, p.changed = nil, false, time.Now()
 	all := p.channels

@@ -164,9 +164,8 @@ func (p *Peer) deliverBurst(run *packet.Burst, d mqtt.Delivery) (flush bool) {
 
 // push adds a delivery to the outbox. Called with the lock held.
 func (p *Peer) push(ch *channel, now time.Time, x *outgoing, b *store.Batch) stream.Verdict {
-	if p.removal != nil && x.d.QoS > mqtt.AtMostOnce {
-		p.pushLate(x, b)
-		return stream.Await
+	if p.removed {
+		return stream.DropDown
 	}
 	var seq membership.Seq
 	var v stream.Verdict
@@ -233,9 +232,9 @@ func (p *Peer) Pass(now time.Time, to Address, m *mqtt.Message, d mqtt.Delivery,
 
 func (p *Peer) pushLogged(now time.Time, x *outgoing, k stream.Class, size int, b *store.Batch) {
 	p.mu.Lock()
-	if p.removal != nil {
-		p.pushLate(x, b)
+	if p.removed {
 		p.mu.Unlock()
+		p.countDrop(x.m, stream.DropDown)
 		return
 	}
 	ch := p.channelLocked(channelName(x.m, x.d.Share))
@@ -255,11 +254,13 @@ func (p *Peer) log(ch *channel, k stream.Class, seq membership.Seq, x *outgoing,
 	lazy := addressOf(x.d.Share).Kind != 0
 	b.Add(store.Op{Kind: store.Append, Lazy: lazy, Key: p.logs[k], Entry: store.Entry{Queued: it}})
 	b.Sync = true
+	p.logging.Add(1)
 	b.Then(func(err error) { p.logged(ch, k, seq, x, err) })
 }
 
 // logged takes the result of that commit.
 func (p *Peer) logged(ch *channel, k stream.Class, seq membership.Seq, x *outgoing, err error) {
+	defer p.logging.Add(-1)
 	p.mu.Lock()
 	var queued bool
 	if err != nil {
@@ -268,7 +269,7 @@ func (p *Peer) logged(ch *channel, k stream.Class, seq membership.Seq, x *outgoi
 		queued = ch.out.Logged(k, seq)
 	}
 	ch.schedule()
-	removed := p.removal != nil
+	removed := p.removed
 	p.mu.Unlock()
 	switch {
 	case !queued && !removed: // the peer was faster than the disk
@@ -317,6 +318,8 @@ func (p *Peer) tickIn(ch *channel, d time.Duration) {
 
 // tick moves messages to the handoff queue if their publishers have waited too long for the peer.
 func (p *Peer) tick(ch *channel) {
+	p.logging.Add(1)
+	defer p.logging.Add(-1)
 	now := time.Now()
 	p.mu.Lock()
 	ch.ticking = false

@@ -151,6 +151,7 @@ type forwardHeader struct {
 	id         uint32          // subscription identifier
 	orphaned   int64           // remainder.Orphaned, of an orphan from a node that leaves; else 0
 	from       membership.Node // the node that has sent it, if any; not part of the note
+	rerouted   bool            // see reroute; not part of the note
 }
 
 // Flags of a note.
@@ -165,6 +166,11 @@ const (
 func (p forwardHeader) of(d mqtt.Delivery) forwardHeader {
 	p.separate, p.share, p.id = d.Separate, d.Share, d.SubscriptionID
 	return p
+}
+
+// delivery is the inverse of of. It takes QoS and Retain from d.
+func (p forwardHeader) delivery(d mqtt.Delivery) mqtt.Delivery {
+	return mqtt.Delivery{QoS: d.QoS, Retain: d.Retain, Separate: p.separate, Share: p.share, SubscriptionID: p.id}
 }
 
 func (p forwardHeader) address(client string) peer.Address {
@@ -223,10 +229,21 @@ func parseForwardHeader(note string) (p forwardHeader) {
 // pass adds a message for a session of another node to b.
 func (m *Migrator) pass(now time.Time, to membership.Node, client string, p forwardHeader, msg *mqtt.Message, d mqtt.Delivery,
 	b *store.Batch) {
-	if next := m.members.Peer(to); next != nil {
-		next.Pass(now, p.address(client), msg, d, b)
-	} else {
+	if !m.members.Pass(now, to, p.address(client), msg, d, b) {
+		m.reroute(now, to, client, p, msg, d, b)
+	}
+}
+
+// reroute takes a message for a node that has been removed, as Redirect takes those in its handoff queue. Called without a lock.
+func (m *Migrator) reroute(now time.Time, removed membership.Node, client string, p forwardHeader, msg *mqtt.Message, d mqtt.Delivery,
+	b *store.Batch) {
+	switch {
+	case (removed != 0 || isUnknown(m.table.Lookup(client))) && m.keepOrphan(client, p.orphaned, msg, p.delivery(d), b):
+	case p.rerouted:
 		m.drop(now, client, p, msg, b)
+	default:
+		p.By, p.salvaged, p.rerouted = migration.Former{}, !p.operator, true
+		flushAfter(b, m.deliver(now, client, p, msg, d, b))
 	}
 }
 
@@ -266,10 +283,18 @@ func (m *Migrator) leaveGroup(client string, group mqtt.Share) {
 // flush. Called without a lock.
 func (m *Migrator) deliver(now time.Time, client string, p forwardHeader, msg *mqtt.Message, d mqtt.Delivery,
 	b *store.Batch) (flush *registry.Client) {
+	m.node.Router.Routing(func() { flush = m.deliverOrPass(now, client, p, msg, d, b) }) // the next node may be removed meanwhile
+	return flush
+}
+
+func (m *Migrator) deliverOrPass(now time.Time, client string, p forwardHeader, msg *mqtt.Message, d mqtt.Delivery,
+	b *store.Batch) (flush *registry.Client) {
 	claim, self := m.table.Lookup(client), m.node.Self
 	c, old := p.Delivery, p.salvaged || !p.operator && p.generation != claim.Generation
 	switch {
 	case !old:
+	case p.salvaged && isUnknown(claim) && m.KeepOrphan(client, msg, p.delivery(d), b):
+		return nil
 	case hasEnded(claim, p.generation):
 		m.drop(now, client, p, msg, b)
 		return nil
@@ -282,7 +307,7 @@ func (m *Migrator) deliver(now time.Time, client string, p forwardHeader, msg *m
 	due := p.operator || !old && p.Number != 0
 	var to membership.Node
 	taken := false
-	how := mqtt.Delivery{QoS: d.QoS, Retain: d.Retain, Separate: p.separate, Share: p.share, SubscriptionID: p.id}
+	how := p.delivery(d)
 	flush, found := m.node.Registry.Migrations().DeliverForwarded(now, format.ParseSession(client), msg, how, b, func(wanted bool) (bool, func()) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -424,7 +449,9 @@ func (m *Migrator) Elsewhere(key mqtt.SessionKey) registry.Recipient {
 }
 
 // Room implements registry.Recipient.
-func (r recipient) Room() bool { return r.p.HasRoom(format.ParseSession(r.name).Mountpoint) }
+func (r recipient) Room() bool {
+	return r.migrator.members.Peer(r.p.ID) == r.p && r.p.HasRoom(format.ParseSession(r.name).Mountpoint)
+}
 
 // Deliver implements registry.Recipient.
 func (r recipient) Deliver(now time.Time, run *packet.Burst, d mqtt.Delivery, _ mqtt.Readiness,

@@ -5,6 +5,9 @@ import (
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 )
 
+// isUnknown reports whether there is neither an ownership record nor its deletion, as after the removal of the owner.
+func isUnknown(claim table.Ownership) bool { return claim.Node == 0 && claim.Stamp == gossip.Stamp{} }
+
 // hasEnded reports whether no session takes the messages of a generation, given the client's present ownership record.
 func hasEnded(claim table.Ownership, generation gossip.Clock) bool {
 	return claim.Node == 0 || claim.Cleared > generation && generation != claim.Generation

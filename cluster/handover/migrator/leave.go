@@ -56,7 +56,7 @@ func (w *worker) leave(st *step) {
 	m, now := w.migrator, time.Now()
 	r, _ := migration.ParseRecord(st.record)
 	m.sendDurably(st.To, &st.Message, &w.batch)
-	next, stranded := m.members.Peer(st.To), []mqtt.Queued(nil) // the next owner may have left the cluster
+	var stranded []func() // the next owner may have left the cluster
 	former, err := w.migrations.EndDeparture(w.session.key, &w.batch, func(_ uint64, subs []mqtt.Subscription) bool {
 		w.saveFormer(subs)
 		w.leaveBacklog(st.Message.ID)
@@ -71,17 +71,15 @@ func (w *worker) leave(st *step) {
 				if !n.afterRelease {
 					p.By = r.By(m.node.Self, n.Origin, n.Delivery.Number)
 				}
-				if next == nil {
-					stranded = append(stranded, n.Queued)
-					continue
+				if p, d := p.of(n.Queued.Delivery), n.Queued.Delivery; !m.members.Pass(now, st.To, p.address(w.session.name), n.Message, d, &w.batch) {
+					stranded = append(stranded, func() { m.reroute(now, st.To, w.session.name, p, n.Message, d, &w.batch) })
 				}
-				next.Pass(now, p.of(n.Queued.Delivery).address(w.session.name), n.Message, n.Queued.Delivery, &w.batch)
 			}
 		}
 		return true
 	})
-	for _, it := range stranded { // not under the client's lock
-		m.drop(now, w.session.name, forwardHeader{}.of(it.Delivery), it.Message, &w.batch)
+	for _, reroute := range stranded { // not under the client's lock
+		reroute()
 	}
 	w.session.former, w.session.attached, w.session.subsEpoch = former, false, 0
 	w.report(err)

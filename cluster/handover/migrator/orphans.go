@@ -150,7 +150,7 @@ func (m *Migrator) passOrphans(ctx context.Context, o *remainder, to *peer.Peer)
 		return err
 	}
 	return m.transfers.Each(o.key(), 0, o.UpTo, func(p *transfer.Page) error {
-		for !(recipient{m, to, o.Client}).Room() && m.node.Sleep(ctx, retryFetch) {
+		for !to.HasRoom(format.ParseSession(o.Client).Mountpoint) && m.node.Sleep(ctx, retryFetch) {
 		}
 		if err := ctx.Err(); err != nil {
 			return err
@@ -159,7 +159,7 @@ func (m *Migrator) passOrphans(ctx context.Context, o *remainder, to *peer.Peer)
 		for _, e := range p.Entries {
 			e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // as in forward
 			header := forwardHeader{salvaged: true, orphaned: o.Orphaned}.of(e.Delivery)
-			m.pass(time.Now(), to.ID, o.Client, header, e.Message, e.Delivery, &b)
+			m.pass(time.Now(), to.ID, o.Client, header, e.Message, e.Delivery, &b) // if that node is removed, they are orphans here again
 		}
 		if p.Through == o.UpTo {
 			o.delete(&b)
@@ -176,10 +176,15 @@ func (m *Migrator) Sweep(now time.Time) {
 	m.mu.Lock()
 	all := maps.Clone(m.orphans)
 	m.mu.Unlock()
-	recent := func(o *remainder) bool { return now.Sub(time.Unix(o.Orphaned, 0)) < m.node.Config.ForgetAfter }
+	recent := func(o *remainder) bool { return !m.hasExpired(now, o) }
 	for client, list := range all {
 		if !slices.ContainsFunc(list, recent) || m.table.Lookup(client).Node != 0 {
 			m.releaseOrphans(client)
 		}
 	}
+}
+
+// hasExpired reports whether orphans have waited for cluster.forget_after.
+func (m *Migrator) hasExpired(now time.Time, o *remainder) bool {
+	return now.Sub(time.Unix(o.Orphaned, 0)) >= m.node.Config.ForgetAfter
 }

@@ -271,12 +271,14 @@ func (m *Migrator) Redirect(to peer.Address, msg *mqtt.Message, b *router.Batch)
 // Recover passes on a message that was queued for an earlier owner of a session when that was removed. The present owner knows
 // whether it counts. Called without a lock.
 func (m *Migrator) Recover(client string, removed membership.Node, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
-	claim := m.table.Lookup(client)
-	p := forwardHeader{Delivery: m.DeliveryOf(msg, d), generation: claim.Generation}
-	p.By = migration.Recovered(removed)
-	if claim.Node == m.node.Self {
-		flushAfter(b, m.deliver(time.Now(), client, p, msg, d, b))
-	} else {
-		m.pass(time.Now(), claim.Node, client, p, msg, d, b)
-	}
+	m.node.Router.Routing(func() {
+		claim := m.table.Lookup(client)
+		p := forwardHeader{Delivery: m.DeliveryOf(msg, d), generation: claim.Generation}
+		p.By = migration.Recovered(removed)
+		if claim.Node == m.node.Self {
+			flushAfter(b, m.deliver(time.Now(), client, p, msg, d, b))
+		} else {
+			m.pass(time.Now(), claim.Node, client, p, msg, d, b)
+		}
+	})
 }

@@ -371,10 +371,8 @@ func (w *worker) send(st *step) {
 
 // sendDurably adds a message of package migration to b. It arrives behind the messages that were passed on before.
 func (m *Migrator) sendDurably(to membership.Node, msg *migration.Message, b *store.Batch) {
-	if p := m.members.Peer(to); p != nil {
-		envelope := &mqtt.Message{Mountpoint: format.ParseSession(msg.Client).Mountpoint, Topic: "session", QoS: mqtt.ExactlyOnce, Payload: msg.Marshal()}
-		p.Pass(time.Now(), peer.Address{Kind: peer.Control, Session: msg.Client}, envelope, mqtt.Delivery{QoS: envelope.QoS}, b)
-	}
+	envelope := &mqtt.Message{Mountpoint: format.ParseSession(msg.Client).Mountpoint, Topic: "session", QoS: mqtt.ExactlyOnce, Payload: msg.Marshal()}
+	m.members.Pass(time.Now(), to, peer.Address{Kind: peer.Control, Session: msg.Client}, envelope, mqtt.Delivery{QoS: envelope.QoS}, b)
 }
 
 // markKey is equal for the Marks of a session that wait for the same nodes, and answer the same incarnation of an owner.

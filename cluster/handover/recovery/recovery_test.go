@@ -149,36 +149,49 @@ func TestRecovery_OwnerTakenOut(t *testing.T) {
 }
 
 // TestRecovery_RoutedDuringRemoval: a publisher has matched the route of a node just before its removal, and delivers afterwards.
+// The publisher's own commit has the messages, so they survive a crash right after it.
 func TestRecovery_RoutedDuringRemoval(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		x := clustertest.Open(t, 3, clustertest.Options{Latency: 5 * time.Millisecond})
-		c, _ := scenario.ConnectPair(x, 1, 3)
-		c.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "$share/g/b", QoS: 1}}})
-		scenario.Sleep(5 * time.Second)
-		n := x.Node(3)
-		var route router.HandoffSubscriber
-		n.Router.Members("", mqtt.Share{Name: "g", Filter: "b"}, func(s router.Subscriber) { route = s.(router.HandoffSubscriber) })
-		x.Node(1).Kill()
-		if err := x.Node(2).TakeOut(x.Node(1)); err != nil {
-			t.Fatal(err)
-		}
-		scenario.Sleep(time.Minute)
-
-		var b store.Batch
-		d, done := mqtt.Delivery{QoS: 1, Persistent: true}, make(chan error)
-		route.DeliverAdmitted(time.Now(), &mqtt.Message{Topic: "a", QoS: 1, Payload: []byte("first")}, d, &b)
-		route.DeliverViaHandoff(time.Now(), &mqtt.Message{Topic: "a", QoS: 1, Payload: []byte("second")}, d, &b)
-		n.Metrics.DeliveriesMade.Inc(2)
-		go b.Submit(n.Store, func(err error) { done <- err })
-		if err := <-done; err != nil {
-			t.Fatal(err)
-		}
-		n.Balanced()
-		x.Node(1).Start()
-		scenario.Converge(x)
-		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)), "first", "second")
-		scenario.ExpectAtRest(t, x, 3)
-	})
+	for _, crash := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			x := clustertest.Open(t, 3, clustertest.Options{Latency: 5 * time.Millisecond})
+			c, _ := scenario.ConnectPair(x, 1, 3)
+			c.Send(&packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "$share/g/b", QoS: 1}}})
+			scenario.Sleep(5 * time.Second)
+			n := x.Node(3)
+			var b store.Batch
+			n.Router.Routing(func() {
+				var route router.HandoffSubscriber
+				n.Router.Members("", mqtt.Share{Name: "g", Filter: "b"}, func(s router.Subscriber) { route = s.(router.HandoffSubscriber) })
+				x.Node(1).Kill()
+				if err := n.TakeOut(x.Node(1)); err != nil {
+					t.Fatal(err)
+				}
+				scenario.Sleep(5 * time.Second)
+				d := mqtt.Delivery{QoS: 1, Persistent: true}
+				route.DeliverAdmitted(time.Now(), &mqtt.Message{Topic: "a", QoS: 1, Payload: []byte("first")}, d, &b)
+				route.DeliverViaHandoff(time.Now(), &mqtt.Message{Topic: "a", QoS: 1, Payload: []byte("second")}, d, &b)
+				n.Metrics.DeliveriesMade.Inc(2)
+			})
+			scenario.Sleep(time.Second)
+			if len(b.Ops) != 2 {
+				t.Errorf("the publisher's commit has %d of 2 messages", len(b.Ops))
+			}
+			done := make(chan error, 1)
+			b.Submit(n.Store, func(err error) { done <- err })
+			if err := <-done; err != nil {
+				t.Fatal(err)
+			}
+			if crash {
+				n.Kill()
+				n.Start()
+			}
+			scenario.Sleep(time.Minute)
+			x.Node(1).Start()
+			scenario.Converge(x)
+			scenario.Expect(t, scenario.ExpectResumed(t, x.Node(2)), "first", "second")
+			scenario.ExpectAtRest(t, x, 3)
+		})
+	}
 }
 
 // TestRecovery_OwnerRejoins: a removed node that comes back with its sessions gets the messages that waited for it.
@@ -508,5 +521,51 @@ func TestRecovery_NewGenerationHasMigrated(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 		scenario.ExpectAtRest(t, x, 4)
+	})
+}
+
+// TestRecovery_SuccessorRemovedToo: a node that has rejoined passes a long queue to the session's new owner, which fails and is removed.
+// The rest of the queue waits for the session like the part in the handoff queue.
+func TestRecovery_SuccessorRemovedToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count = 150
+		var victim atomic.Pointer[clustertest.Node]
+		x := clustertest.Open(t, 4, clustertest.Options{Set: []string{"cluster.spill_limit=1MB"}, Disk: func(b *store.Batch) {
+			if slices.ContainsFunc(b.Ops, func(op store.Op) bool { return op.Kind == store.Complete && op.Key.ClientID == "c" }) {
+				if n := victim.Swap(nil); n != nil {
+					n.Stall()
+				}
+			}
+		}})
+		remove := func(n int) {
+			if err := x.Node(3).TakeOut(x.Node(n)); err != nil {
+				t.Fatal(err)
+			}
+			scenario.Sleep(time.Minute)
+		}
+		c, pub := scenario.ConnectPair(x, 1, 1)
+		c.Close()
+		for range count {
+			pub.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 20_000)})
+		}
+		scenario.Sleep(5 * time.Second)
+		x.Node(1).Kill()
+		remove(1)
+		c, _ = scenario.ConnectPair(x, 2, 2)
+		c.Close()
+		scenario.Sleep(5 * time.Second)
+		victim.Store(x.Node(2))
+		x.Node(1).Start()
+		if scenario.Sleep(time.Minute); victim.Load() != nil {
+			t.Fatal("the queue is not passed on")
+		}
+		x.Node(2).Kill()
+		remove(2)
+		x.Node(2).Start()
+		scenario.Sleep(time.Minute)
+		c = scenario.ExpectResumed(t, x.Node(3))
+		for range count {
+			c.Take()
+		}
 	})
 }

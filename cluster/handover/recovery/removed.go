@@ -207,6 +207,7 @@ func (r *Recovery) Removed(p *peer.Peer) {
 	r.emptying.Add(1)
 	r.node.Go(func() {
 		defer r.emptying.Add(-1)
+		r.members.Retire(p)
 		p.Detach()
 		if p.Status().Waiting > 0 && !r.awaitGroups() {
 			return
