@@ -9,8 +9,11 @@ import (
 	"github.com/lunemq/lunemq/broker/routing/router"
 )
 
-// wideWill is the number of receivers from which a tenant's will waits for its commits, and behind its other wills.
-const wideWill = 100
+// Numbers of receivers from which a tenant's will waits.
+const (
+	costlyWill = 4   // for the tenant's commits; below, storing the will costs as much as publishing it
+	wideWill   = 100 // also behind the tenant's other wills
+)
 
 // unlessWillWaits calls publish for the will of a client, unless its tenant is short of time, or short of commits for its many
 // receivers, or an earlier one is waiting. A tenant's will also waits if a plugin parses it, which may take long.
@@ -23,7 +26,13 @@ func (s *Server) unlessWillWaits(key mqtt.SessionKey, m *mqtt.Message, publish f
 		return
 	}
 	a.IfTimeLeft(func() {
-		if a == nil || a.WaitingWills.Load() == 0 && !a.Overcommitted(-tenancy.MaxCommitLoad) || s.Router.Candidates(m, new(router.Batch)) < wideWill {
+		limit := 0
+		if a.Overcommitted(-tenancy.MaxCommitLoad) {
+			limit = costlyWill
+		} else if a != nil && a.WaitingWills.Load() > 0 {
+			limit = wideWill
+		}
+		if limit == 0 || s.Router.Candidates(m, new(router.Batch)) < limit {
 			publish()
 		}
 	})

@@ -389,3 +389,26 @@ func TestLargeWills(t *testing.T) {
 		}
 	})
 }
+
+// TestWills_WaitForCommits: wills with a few receivers each add up, so they wait while the tenant's commits are far behind.
+func TestWills_WaitForCommits(t *testing.T) {
+	simulate(t, "", func(t *testing.T, b *brokertest.Broker) {
+		var receiver *brokertest.Client
+		for i := range 5 {
+			receiver, _ = b.Connect(persistent(fmt.Sprint(i)))
+			receiver.Subscribe(1, "w")
+		}
+		login := clean("device")
+		login.Will = &packet.Will{Topic: "w", QoS: 1}
+		device, _ := b.Connect(login)
+		load := &b.Tenants.Of("acme").Surcharge
+		load.Add(2 * tenancy.MaxCommitLoad)
+		device.Close()
+		timetest.Sleep(time.Second)
+		if b.Server.WaitingWill(mqtt.SessionKey{Mountpoint: "acme", ClientID: "device"}) == nil {
+			t.Error("the will does not wait")
+		}
+		load.Add(-2 * tenancy.MaxCommitLoad)
+		receiver.Take()
+	})
+}

@@ -33,7 +33,8 @@ const willsPerTurn = 1000
 
 // held has the wills that are due and have to wait.
 type held struct {
-	queue  []*due // oldest first; some may be released already
+	queues map[string][]*due // by mountpoint, oldest first; some may be released already
+	turns  []string          // the keys of queues, the next one first
 	byName map[string][]*due
 }
 
@@ -49,7 +50,7 @@ var errTooMany = errors.New("cluster: too many wills are waiting on this node; t
 
 // Admit returns an error if a new connection with a will must be refused. Called with the table's lock held.
 func (w *Wills) Admit(mountpoint string) error {
-	if len(w.held.queue) > 0 && w.memory.Check(ledger.Mountpoint(mountpoint), heldOverhead) != nil {
+	if len(w.held.queues) > 0 && w.memory.Check(ledger.Mountpoint(mountpoint), heldOverhead) != nil {
 		return errTooMany
 	}
 	return nil
@@ -57,16 +58,35 @@ func (w *Wills) Admit(mountpoint string) error {
 
 func (h *held) add(pending *due) {
 	if h.byName == nil {
-		h.byName = map[string][]*due{}
+		h.byName, h.queues = map[string][]*due{}, map[string][]*due{}
 	}
-	h.queue, h.byName[pending.name] = append(h.queue, pending), append(h.byName[pending.name], pending)
+	mountpoint := pending.key.Mountpoint
+	if h.queues[mountpoint] == nil {
+		h.turns = append(h.turns, mountpoint)
+	}
+	h.queues[mountpoint] = append(h.queues[mountpoint], pending)
+	h.byName[pending.name] = append(h.byName[pending.name], pending)
 }
 
-func (h *held) pop() *due {
-	pending := h.queue[0]
-	h.queue[0], h.queue = nil, h.queue[1:]
-	pending.memory.Close()
-	return pending
+// pop removes the oldest will of the next mountpoint in which that will is ready. It returns nil if there is none.
+func (h *held) pop(ready func(*due) bool) *due {
+	for range h.turns {
+		mountpoint := h.turns[0]
+		queue := h.queues[mountpoint]
+		pending := queue[0]
+		h.turns = append(h.turns[1:], mountpoint)
+		if !ready(pending) {
+			continue
+		}
+		queue[0], h.queues[mountpoint] = nil, queue[1:]
+		if len(queue) == 1 {
+			delete(h.queues, mountpoint)
+			h.turns = h.turns[:len(h.turns)-1]
+		}
+		pending.memory.Close()
+		return pending
+	}
+	return nil
 }
 
 func (h *held) remove(pending *due) {
@@ -76,8 +96,8 @@ func (h *held) remove(pending *due) {
 		delete(h.byName, pending.name)
 	}
 	if len(h.byName) == 0 {
-		for len(h.queue) > 0 {
-			h.pop()
+		for len(h.turns) > 0 {
+			h.pop(func(*due) bool { return true })
 		}
 		*h = held{}
 	}
@@ -153,21 +173,16 @@ func (w *Wills) Close() {
 	}
 }
 
-// next removes and returns the oldest held will if its wait is over.
+// next removes and returns a held will whose wait is over, or nil. Mountpoints take turns.
 func (w *Wills) next(now time.Time) *due {
 	w.table.Lock()
 	defer w.table.Unlock()
-	if len(w.held.queue) == 0 {
-		return nil
-	}
-	pending := w.held.queue[0]
-	age := min(now.Sub(pending.at), now.Sub(w.node.Started()))
-	waits := age < holdLeast || pending.behind && age < holdMost && (!w.members.Current() || w.awaitsCluster(pending)) ||
-		!w.canPublish() || pending.ticket.Held()
-	if waits && !pending.released {
-		return nil
-	}
-	return w.held.pop()
+	return w.held.pop(func(pending *due) bool {
+		age := min(now.Sub(pending.at), now.Sub(w.node.Started()))
+		waits := age < holdLeast || pending.behind && age < holdMost && (!w.members.Current() || w.awaitsCluster(pending)) ||
+			!w.canPublish() || pending.ticket.Held()
+		return !waits || pending.released
+	})
 }
 
 // release publishes or discards a held will. It returns when that is done, also by another goroutine.
