@@ -15,6 +15,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
@@ -167,6 +168,28 @@ func TestWebSocket_ForwardedName(t *testing.T) {
 	speaks(t, &wsEnd{Conn: nc}, mqtt.V5, "mallory")
 	if rows, err := command(t, b, "session show --peer_host --user"); err != nil || len(rows) != 1 || !strings.Contains(rows[0], "192.0.2.7") {
 		t.Errorf("got %q, %v", rows, err)
+	}
+}
+
+// TestWebSocket_ForwardedNameOfTenant: a tenant's listener takes the name from a proxy only if it sets the option itself.
+func TestWebSocket_ForwardedNameOfTenant(t *testing.T) {
+	const at = "listener.ws.t"
+	for where, want := range map[string]mqtt.ReasonCode{at: mqtt.Success, "listener.ws": mqtt.NotAuthorized} {
+		b := brokertest.Start(t, brokertest.Options{Set: []string{at + "=127.0.0.1:0", at + ".mountpoint=acme", "allow_anonymous=off",
+			at + ".accept_certificate_identity=on", at + ".proxy_xff_support=on", at + ".proxy_xff_trusted_intermediate=127.0.0.1",
+			where + ".proxy_xff_use_cn_as_username=on"}})
+		limits := tenancy.NoLimits()
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": &limits})
+		d := ws.Dialer{Protocols: []string{"mqtt"}, Header: ws.HandshakeHeaderString("X-Forwarded-For: 192.0.2.7\r\nX-SSL-Client-CN: alice\r\n")}
+		nc, _, _, err := d.Dial(t.Context(), "ws://"+b.Addrs["ws.t"]+"/mqtt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := brokertest.NewClient(t, &wsEnd{Conn: nc}, mqtt.V5)
+		if ack := c.Connect(packet.Connect{Version: mqtt.V5, ClientID: "c"}); ack.Code != want {
+			t.Errorf("option of %s: got %v, want %v", where, ack.Code, want)
+		}
+		c.Close()
 	}
 }
 

@@ -83,9 +83,8 @@ func (m *Manager) answerChangeLocked(changes []conf.Change, keys []string, more 
 // untilRestart is the line about changes that are not persistent.
 const untilRestart = "\nthis change is lost at the next restart; add --persist to keep it"
 
-// scopeOfChange returns a line for the connected clients that a change leaves as they are, and one if the next
-// restart undoes it.
-func scopeOfChange(changes []conf.Change, persist bool) (lines string) {
+// scopeOfChange returns a line for the connected clients that a change leaves as they are.
+func scopeOfChange(changes []conf.Change) (lines string) {
 	var later []string
 	for _, c := range conf.Summarize(changes) {
 		if c.Reload == "new sessions" {
@@ -94,9 +93,6 @@ func scopeOfChange(changes []conf.Change, persist bool) (lines string) {
 	}
 	if len(later) > 0 {
 		lines = "\nexisting sessions keep the old value until their clients reconnect: " + strings.Join(later, ", ")
-	}
-	if len(changes) > 0 && !persist {
-		lines += untilRestart
 	}
 	return lines
 }

@@ -227,7 +227,10 @@ func (m *Manager) set(c *admin.Call) (admin.Result, error) {
 			return nil, err
 		}
 	}
-	more := m.newWarningsLocked(before) + scopeOfChange(changes, persist)
+	more := m.newWarningsLocked(before) + scopeOfChange(changes)
+	if !persist && (len(changes) > 0 || !maps.Equal(coreOf(before).Listeners.Bindings(), coreOf(next).Listeners.Bindings())) {
+		more += untilRestart
+	}
 	return m.answerChangeLocked(changes, slices.Sorted(maps.Keys(c.Args)), more), nil
 }
 

@@ -1,7 +1,9 @@
 package tenant
 
 import (
+	"bytes"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,7 +34,12 @@ const caRemedy = "unless that is intended, give the listener of each tenant a ca
 
 // sharedCAs describes, by listener, the CAs for user names that a named mountpoint has in common with another one.
 func sharedCAs(all []broker.LoginPolicy) map[string]string {
-	byKey, texts := map[string][]broker.LoginPolicy{}, map[string]string{}
+	type trust struct {
+		ca *x509.Certificate
+		by broker.LoginPolicy
+	}
+	byKey, bySubject, texts := map[string][]broker.LoginPolicy{}, map[string][]trust{}, map[string]string{}
+	var intermediates []trust
 	note := func(l, other broker.LoginPolicy) {
 		if l.Mountpoint != "" && l.Mountpoint != other.Mountpoint {
 			texts[l.Listener] = fmt.Sprintf("cafile shares a CA with listener.%s: its certificates can log in to the mountpoint %s", other.Listener, l.Mountpoint)
@@ -50,6 +57,17 @@ func sharedCAs(all []broker.LoginPolicy) map[string]string {
 				note(other, l)
 			}
 			byKey[key] = append(byKey[key], l)
+			bySubject[string(ca.RawSubject)] = append(bySubject[string(ca.RawSubject)], trust{ca, l})
+			if !bytes.Equal(ca.RawIssuer, ca.RawSubject) {
+				intermediates = append(intermediates, trust{ca, l})
+			}
+		}
+	}
+	for _, x := range intermediates { // a listener that trusts a CA also trusts those below it
+		for _, above := range bySubject[string(x.ca.RawIssuer)] {
+			if x.ca.CheckSignatureFrom(above.ca) == nil {
+				note(above.by, x.by)
+			}
 		}
 	}
 	for _, l := range all {

@@ -53,3 +53,13 @@ func (s *Spec) IdentityCA() (file string, inherited bool) {
 	}
 	return s.TLS.CAFile, !s.TLS.ownCA
 }
+
+// Bindings returns a value for each listener that changes when it sets one of these options itself, even to the value that it had inherited.
+func (c *Config) Bindings() map[string][3]bool {
+	all := map[string][3]bool{}
+	for _, d := range c.Declared() {
+		s := d.Spec
+		all[s.Name] = [3]bool{s.TLS != nil && s.TLS.ownCA, s.Proxy.ownName, s.WebSocket != nil && s.WebSocket.ownName}
+	}
+	return all
+}

@@ -108,8 +108,10 @@ func TestTenant_CertificateAuthority(t *testing.T) {
 	r.Says("tenant add mountpoint=beta", "Done")
 	expect(mqtt.NotAuthorized)
 	r.Says("doctor", "refuses client certificates")
-	r.Command("set", "listener.ssl.beta.cafile="+ca.CertFile)
+	r.Says("set listener.ssl.beta.cafile="+ca.CertFile, "lost at the next restart")
 	expect(mqtt.Success)
+	r.Says("doctor", "shares a CA with listener.ssl.all")
+	r.Command("set", "listener.ssl.all.cafile="+ca.Intermediate(t, "below").CertFile)
 	r.Says("doctor", "shares a CA with listener.ssl.all")
 }
 
