@@ -38,9 +38,9 @@ func (ls *Listeners) listenerCommands() []admin.Command {
 		{
 			Path: "listener start", Doc: "Start an MQTT or HTTP listener that lasts until the broker restarts", Args: at, Changes: true,
 			Flags: listenerStartFlags(), SocketOnly: usesLocalFiles,
-			Run: func(_ context.Context, c *admin.Call) (admin.Result, error) {
+			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 				if ls.listenerAt(c, listener.Paused) == nil {
-					return ls.listenerStart(c)
+					return ls.listenerStart(ctx, c)
 				}
 				return ls.withListener(c, func(d *openListener) error { // a second listener would need the same address
 					if len(c.Options) > 0 {

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/transport/listener"
 	"github.com/lunemq/lunemq/conf/value"
 )
 
@@ -60,13 +62,24 @@ func listenerStartFlags() []admin.Flag {
 	}
 }
 
+type listenersKey struct{}
+
+// WithListeners returns a context in which listener start takes its listener from all, with the options that it inherits there.
+// all must have the result of ListenerLines.
+func WithListeners(ctx context.Context, all listener.Config) context.Context {
+	return context.WithValue(ctx, listenersKey{}, &all)
+}
+
 // listenerStart opens the listener that the flags describe.
-func (ls *Listeners) listenerStart(c *admin.Call) (admin.Result, error) {
+func (ls *Listeners) listenerStart(ctx context.Context, c *admin.Call) (admin.Result, error) {
 	key, lines, err := ListenerLines(c)
 	if err != nil {
 		return nil, err
 	}
-	all, err := ls.parse(lines...)
+	all, given := ctx.Value(listenersKey{}).(*listener.Config)
+	if !given {
+		all, err = ls.parse(lines...)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s", admin.ErrUsage, strings.NewReplacer(key+".", "--", key+": ", "").Replace(err.Error()))
 	}
@@ -79,7 +92,8 @@ func (ls *Listeners) listenerStart(c *admin.Call) (admin.Result, error) {
 	}
 	running := &ls.config.Load().Listeners
 	all.Refresh, all.ConnectTimeout, all.MaxFrame = running.Refresh, running.ConnectTimeout, running.MaxFrame
-	d := all.Declared()[0]
+	declared := all.Declared()
+	d := declared[slices.IndexFunc(declared, func(d listener.Declared) bool { return !given || "listener."+d.Spec.Name == key })]
 	kind, _, _ := strings.Cut(d.Spec.Name, ".")
 	d.Spec.Name = kind + "." + c.Arg("address") + ":" + c.Arg("port")
 	var open []value.Address

@@ -19,7 +19,8 @@ func (m *Manager) WithPersistFlag(list []admin.Command) []admin.Command {
 		c := &list[i]
 		switch c.Path {
 		case "listener start":
-			c.Doc = "Start an MQTT or HTTP listener\n\nWithout --persist, the listener is lost when the broker restarts."
+			c.Doc = "Start an MQTT or HTTP listener\n\nWithout --persist, the listener is lost when the broker restarts. With it, the listener\n" +
+				"also inherits the options for all listeners, such as listener.max_connections."
 			c.AddPersist("keep it after a restart, in DATA_DIR/runtime.conf", m.startListener)
 		case "listener delete":
 			c.Doc += "\n\nWith --persist, a listener created by listener start --persist stays deleted after a\nrestart."
@@ -78,10 +79,11 @@ func (m *Manager) startListener(ctx context.Context, c *admin.Call, run admin.Ru
 	if v, taken := m.Active().Get(key); taken {
 		return nil, fmt.Errorf("%s is already in the configuration: %s = %s", v.Origin, key, v.Value)
 	}
-	if _, _, err := m.Active().Set(lines...); err != nil {
+	next, _, err := m.Active().Set(lines...)
+	if err != nil {
 		return nil, err
 	}
-	if _, err := run(ctx, c); err != nil {
+	if _, err := run(core.WithListeners(ctx, coreOf(next).Listeners), c); err != nil { // as it will be after a restart
 		return nil, err
 	}
 	if initial, _, err := m.initial.Set(lines...); err == nil { // so that it is not shown as waiting for a restart

@@ -93,3 +93,11 @@ func TestConfigCheck(t *testing.T) {
 	r.Says("config check", "needs the path of one file")
 	r.Says("show max_inflight_messages", "| 1000 ")
 }
+
+// TestListener_PersistInherits: a persistent listener starts with the options that it will have after a restart.
+func TestListener_PersistInherits(t *testing.T) {
+	r := e2etest.Serve(t, e2etest.PlainConf(t, "listener.max_connections = 7\n"), "data_dir="+t.TempDir())
+	port := e2etest.PortOfFive(t)
+	r.Says("listener start address=127.0.0.1 port="+port+" --persist --mountpoint=m", "Done")
+	r.Says("listener show", port+" | m          | 7 ")
+}
