@@ -19,10 +19,14 @@ const (
 
 // CompilePattern is regexp.Compile, but refuses an expression whose repetitions make it very large.
 func CompilePattern(expr string) (*Pattern, error) {
-	if tree, err := syntax.Parse(expr, syntax.Perl); err == nil && expandedSize(tree) > maxRepeated+2*len(expr) {
+	tree, err := syntax.Parse(expr, syntax.Perl)
+	if err != nil {
+		return nil, err
+	}
+	if expandedSize(tree) > maxRepeated+2*len(expr) {
 		return nil, errors.New("the repetitions make the expression too large; use smaller counts")
 	}
-	re, err := regexp.Compile(expr)
+	re, err := regexp.Compile("()" + expr) // the group avoids the analysis for one-pass matching, whose memory is not linear
 	if err != nil {
 		return nil, err
 	}

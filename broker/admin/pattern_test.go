@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -19,7 +20,29 @@ func TestPattern(t *testing.T) {
 			t.Errorf("wrong result for %d bytes", n)
 		}
 	}
+	if _, err := CompilePattern(`*a`); err == nil {
+		t.Error("a repetition of nothing is accepted")
+	}
 	if _, err := CompilePattern(`(abc){500}`); err == nil {
 		t.Error("a large repetition is accepted")
+	}
+}
+
+// TestPattern_Memory: compiling allocates no more than the call is charged.
+func TestPattern_Memory(t *testing.T) {
+	for _, expr := range []string{`^(\pL){40}$`, `^\pL\d+$`, `(?i)^[a-z]{100}$`, `^(a|b|\pN)+$`} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		const runs = 20
+		for range runs {
+			if _, err := CompilePattern(expr); err != nil {
+				t.Fatal(err)
+			}
+		}
+		runtime.ReadMemStats(&after)
+		charged := (&Call{Words: []string{expr}}).parsedBytes()
+		if got := int64(after.TotalAlloc-before.TotalAlloc) / runs; got > 2*charged { // it is parsed twice
+			t.Errorf("%s takes %d bytes, and is charged %d", expr, got, charged)
+		}
 	}
 }
