@@ -89,3 +89,13 @@ func TestRowsInOneSecondAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestRowsAreCharged(t *testing.T) {
+	targettest.ExpectCharged(t, "graphite://127.0.0.1:1", func(c *target.Config) target.Encoder {
+		e, err := newEncoder(c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return e.append
+	})
+}

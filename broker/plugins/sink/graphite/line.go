@@ -17,7 +17,7 @@ const (
 	// maxNode is the length of a part of a name in bytes. It becomes the name of a file, with the suffix .wsp.
 	maxNode = 255 - len(".wsp")
 	// maxName is the length of a name with its tags in bytes. It becomes a path, which Linux limits to 4096.
-	maxName = 2048
+	maxName = target.MaxLineSeries
 	// Timestamps are Unix seconds. Earlier ones come from a clock that was never set; whisper stores 32 bits.
 	minTime, maxTime = 946684800, 1<<32 - 1
 )

@@ -21,3 +21,13 @@ func TestRowsInOneMillisecond(t *testing.T) {
 		}
 	}
 }
+
+func TestRowsAreCharged(t *testing.T) {
+	targettest.ExpectCharged(t, "http://127.0.0.1:1/write", func(c *target.Config) target.Encoder {
+		e, err := newEncoder(c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return e.append
+	})
+}

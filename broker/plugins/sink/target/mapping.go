@@ -21,6 +21,7 @@ type Mapping struct {
 	rows        Field
 	destination Field // has no source unless the message chooses it
 	pattern     *regexp.Regexp
+	extraLines  int // of each row; they repeat its series
 }
 
 // Mapping checks the settings that are common to all drivers against each other. An error is an *Error.
@@ -30,6 +31,9 @@ func (c *Config) Mapping() (_ *Mapping, err error) {
 		if m.pattern, err = regexp.Compile(c.Pattern); err != nil {
 			return nil, c.Errorf("pattern", "write a regular expression in the syntax of RE2", "%v", err)
 		}
+	}
+	if c.URL.Scheme() == "graphite" {
+		m.extraLines = max(0, len(c.Fields)-1)
 	}
 	setting, name := "table", c.Table
 	if c.URL.Scheme() == "kafka" {
@@ -120,7 +124,7 @@ func (m *Mapping) Append(list []*Record, r *Record, hooked []map[string]any, lim
 		if err := m.choose(r); err != nil {
 			return list, 0, err
 		}
-		return append(list, r), 0, nil
+		return append(list, r), m.repeatedBytes(r.Message.Size() + len(r.Message.Publisher.ClientID)), nil
 	}
 	if r.shared == nil {
 		r.shared = new(shared)
@@ -136,16 +140,17 @@ func (m *Mapping) Append(list []*Record, r *Record, hooked []map[string]any, lim
 		// The second half of an ID is random, so the following numbers are unused too. They keep the rows in order.
 		x.row, x.ID = part, fmt.Sprintf("%s%016x", r.ID[:16], origin+uint64(part.number))
 		size += common + part.value.size()
+		texts := len(r.Message.Topic)
 		for _, fields := range [][]Field{m.fields, m.templates} {
 			for i := range fields {
 				v, err := x.undeclared(&fields[i])
 				if err != nil {
 					return x.locate(fields[i].Errorf("%w", err))
 				}
-				size += valueOverhead + v.size()
+				size, texts = size+valueOverhead+v.size(), texts+len(v.Text)
 			}
 		}
-		if size > limit {
+		if size += m.repeatedBytes(texts); size > limit {
 			return fmt.Errorf("the first %d rows of the message need more than %d bytes, the limit that follows from memory_limit", part.number, limit)
 		}
 		all = append(all, &x)
@@ -156,6 +161,12 @@ func (m *Mapping) Append(list []*Record, r *Record, hooked []map[string]any, lim
 	}
 	return all, size, nil
 }
+
+// MaxLineSeries is the limit in bytes of the name and tags in a target that has a line for each field.
+const MaxLineSeries = 2 << 10
+
+// repeatedBytes returns what such lines add to a row whose series is taken from so many bytes of text.
+func (m *Mapping) repeatedBytes(texts int) int { return m.extraLines * min(texts, MaxLineSeries) }
 
 // split calls add for each row of a message, up to the first error.
 func (m *Mapping) split(r *Record, hooked []map[string]any, add func(*row) error) error {

@@ -22,13 +22,17 @@ type shared struct {
 	pattern *regexp.Regexp
 	match   []int
 	paths   map[*jsonpath.Path]Value // or each row would scan the whole payload; nil without rows
-	points  map[point]int            // the number of the row that has each
+
+	// During Validate:
+	series map[string]int // a number for each
+	points map[point]int  // the number of the row that has each
 }
 
 // point is what a time series keeps one value for.
 type point struct {
-	series, field string
-	time          int64
+	series int
+	field  string
+	time   int64
 }
 
 // locate adds the number of the row to an error, which may be nil.
@@ -45,9 +49,14 @@ func (r *Record) ClaimPoint(series []byte, field string, t time.Time) error {
 		return nil
 	}
 	if r.shared.points == nil {
-		r.shared.points = map[point]int{}
+		r.shared.series, r.shared.points = map[string]int{}, map[point]int{}
 	}
-	p := point{string(series), field, t.UnixNano()}
+	number, known := r.shared.series[string(series)]
+	if !known {
+		number = len(r.shared.series)
+		r.shared.series[string(series)] = number
+	}
+	p := point{number, field, t.UnixNano()}
 	if other, ok := r.shared.points[p]; ok && other != r.row.number {
 		return fmt.Errorf("it would overwrite row %d, which has the same series and time; take a tag or the time from the row", other)
 	}
@@ -84,6 +93,9 @@ func Validate(rows []*Record, add func(*Record) error) bool {
 	}
 	for _, r := range rows {
 		r.Invalid = invalid
+		if r.shared != nil {
+			r.shared.series, r.shared.points = nil, nil
+		}
 	}
 	return invalid == nil
 }

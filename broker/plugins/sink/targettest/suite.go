@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -227,5 +228,37 @@ func (x *Target) Fails(r *target.Record, want ...string) {
 	err := x.Send(r)
 	if !errors.As(err, new(*target.Error)) || slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(err.Error(), w) }) {
 		x.t.Errorf("got %v, want an error of the target with %q", err, want)
+	}
+}
+
+// ExpectCharged checks that encoding a message with a long topic and many rows and fields allocates about what
+// target.Mapping.Append estimates.
+func ExpectCharged(t *testing.T, url string, newEncoder func(*target.Config) target.Encoder) {
+	t.Helper()
+	settings := []string{"url=" + url, "rows=payload", "time=row as time(s)"}
+	for i := range 40 {
+		settings = append(settings, fmt.Sprintf("field.f%d=row as float", i))
+	}
+	var times []string
+	for i := range 100 {
+		times = append(times, fmt.Sprint(1700000000+i))
+	}
+	c := Config(t, settings...)
+	mapping, err := c.Mapping()
+	if err != nil {
+		t.Fatal(err)
+	}
+	topic := strings.Repeat(strings.Repeat("a", 99)+"/", 19)
+	rows, size, err := mapping.Append(nil, Record(topic, "["+strings.Join(times, ",")+"]"), nil, 64<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	encode, buffer := newEncoder(c), make([]byte, 0, 2*size)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	lines, valid := target.Encode(buffer, rows, encode)
+	runtime.ReadMemStats(&after)
+	if allocated := int(after.TotalAlloc - before.TotalAlloc); valid != len(rows) || len(lines) > 2*size || allocated > 8*size {
+		t.Errorf("%d of %d rows have %d bytes and allocate %d; the estimate is %d", valid, len(rows), len(lines), allocated, size)
 	}
 }
