@@ -125,6 +125,9 @@ const maxMemory = 64 << 10
 
 // checkGivenHash checks a hash that was made elsewhere.
 func checkGivenHash(hash string) error {
+	if !printable(hash) { // NUL would end the hash in the user's record
+		return errors.New("the hash contains a control character")
+	}
 	h, err := pwhash.ParseStored(hash)
 	if err == nil && h.Cost() > maxCost {
 		return errors.New("the hash takes too long to check; set the password instead")

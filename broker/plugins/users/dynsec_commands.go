@@ -144,7 +144,10 @@ func setDefaultAccess(_ *plugin, o object) func(editor) error {
 // password returns the credentials for the member password or encoded_password, and none if both are absent or empty.
 func (p *plugin) password(o object) credentials {
 	if encoded := o.optional("encoded_password", "encoded_password"); encoded != nil {
-		return credentials{hash: o.hash()}
+		if *encoded != "" && checkGivenHash(*encoded) != nil {
+			o.fail("Invalid/missing encoded_password")
+		}
+		return credentials{hash: *encoded}
 	}
 	password := o.optional("password", "password")
 	if password == nil || *password == "" || *o.err != nil {

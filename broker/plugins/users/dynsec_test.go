@@ -193,3 +193,19 @@ func FuzzDynamicSecurityFile(f *testing.F) {
 	f.Add(`{"clients":[1,{"username":"a","password":"x"}],"groups":{},"defaultACLAccess":[]}`)
 	f.Fuzz(func(_ *testing.T, text string) { _, _ = readDynamicSecurity("f", text, true) })
 }
+
+// TestDynamicSecurity_EncodedPassword: a given hash is checked like that of user add, since all logins share the time for hashes.
+func TestDynamicSecurity_EncodedPassword(t *testing.T) {
+	r, admin := startDynamic(t, brokertest.Options{})
+	succeed(t, admin, `{"command":"createClient","username":"ann","encoded_password":"`+hash21+`"}`)
+	rest := "$c2FsdHNhbHRzYWx0$" + strings.Repeat("A", 86) + "=="
+	succeed(t, admin, `{"command":"createClient","username":"cheap","encoded_password":"$7$101`+rest+`"}`)
+	for _, hash := range []string{"text", "$7$1000000" + rest, `\u0000$7$101` + rest} {
+		for command, name := range map[string]string{"createClient": "new", "modifyClient": "ann", "setClientPassword": "ann"} {
+			if reply := request(t, admin, `{"command":"`+command+`","username":"`+name+`","encoded_password":"`+hash+`"}`); !strings.Contains(reply, `"error"`) {
+				t.Errorf("%s accepts %s", command, hash)
+			}
+		}
+	}
+	r.connack(withSecret("ann"), mqtt.Success)
+}
