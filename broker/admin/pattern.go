@@ -3,25 +3,30 @@ package admin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"regexp/syntax"
 	"strings"
 )
 
-// Pattern is a regular expression in the filter of a command. Its memory is bounded by its length, and a match ends with its
+// Pattern is a regular expression from a user, as in the filter of a command. Its memory is bounded by its length, and a match ends with its
 // request. Safe for concurrent use.
 type Pattern struct{ re *regexp.Regexp }
 
 const (
 	maxRepeated = 1024    // instructions that repetitions may add to a pattern
+	maxGroups   = 16      // a match keeps the positions of all groups for each instruction
 	shortText   = 1 << 10 // bytes up to which a match is not interrupted
 )
 
-// CompilePattern is regexp.Compile, but refuses an expression whose repetitions make it very large.
+// CompilePattern is regexp.Compile, but refuses an expression whose repetitions or capturing groups need much memory.
 func CompilePattern(expr string) (*Pattern, error) {
 	tree, err := syntax.Parse(expr, syntax.Perl)
 	if err != nil {
 		return nil, err
+	}
+	if tree.MaxCap() > maxGroups {
+		return nil, fmt.Errorf("the expression has more than %d capturing groups; write (?:...) instead", maxGroups)
 	}
 	if expandedSize(tree) > maxRepeated+2*len(expr) {
 		return nil, errors.New("the repetitions make the expression too large; use smaller counts")

@@ -20,6 +20,9 @@ func TestPattern(t *testing.T) {
 			t.Errorf("wrong result for %d bytes", n)
 		}
 	}
+	if _, err := CompilePattern(strings.Repeat("(a)", maxGroups+1)); err == nil {
+		t.Error("too many groups are accepted")
+	}
 	if _, err := CompilePattern(`*a`); err == nil {
 		t.Error("a repetition of nothing is accepted")
 	}

@@ -181,6 +181,7 @@ func TestRules_CostIsBounded(t *testing.T) {
 		explains(t, b, valid(`"client_attrs":{"a":"`+strings.Repeat("x", 16000)+`"},"acl":{"pub":["`+topics+`"]}`), "refused", "expands to more than")
 	}
 	explains(t, b, valid(`"client_attrs":{"a":"`+strings.Repeat("<", 1000)+`"},"acl":{"pub":["`+strings.Repeat(a+`","`, 30)+a+`"]}`), "refused", "when they are stored")
+	explains(t, b, valid(`"acl":[{"permission":"allow","action":"all","topic":"a","clientid_re":"`+strings.Repeat("(a)", 17)+`"}]`), "refused", "capturing groups")
 	for _, class := range []string{`\\pL`, `B-\\x{1e900}`, "B-\U0001e900"} {
 		explains(t, b, valid(`"acl":[{"permission":"allow","action":"all","topic":"a","clientid_re":"(?i)[`+strings.Repeat(class, 500)+`]"}]`), "refused", "too large")
 	}

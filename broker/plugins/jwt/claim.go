@@ -2,6 +2,7 @@ package jwt
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
 )
@@ -176,8 +178,8 @@ func (s *subject) matches(pattern string, names ...string) (bool, error) {
 	if s.work > maxPatternWork {
 		return false, errPatternWork
 	}
-	re, err := regexp.Compile("()" + pattern) // the group avoids the analysis for one-pass matching, which is not linear
-	return err == nil && slices.ContainsFunc(names, re.MatchString), err
+	re, err := admin.CompilePattern(pattern)
+	return err == nil && slices.ContainsFunc(names, func(name string) bool { return re.Matches(context.Background(), name) }), err
 }
 
 var (
