@@ -68,8 +68,14 @@ func (h *hooks) AuthOnPublish(_ context.Context, p *hook.Publish) (hook.Verdict,
 	return hook.Verdict{}, &hook.PublishResult{Topic: &to}
 }
 
+// The new filters of a SUBSCRIBE may have baseRoom bytes, and roomPerByte for each byte of the old ones.
+const baseRoom, roomPerByte = 64 << 10, 32
+
+var tooLong = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, Reason: "the rewritten filters are too long; send fewer in each SUBSCRIBE"}
+
 // AuthOnSubscribe implements hook.AuthOnSubscribe.
 func (h *hooks) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (_ hook.Verdict, out *hook.SubscribeResult) {
+	room := baseRoom
 	for i, t := range q.Topics {
 		if t.Code.IsError() {
 			continue
@@ -81,9 +87,14 @@ func (h *hooks) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (_ hook.Ve
 		if out == nil {
 			out = &hook.SubscribeResult{Topics: slices.Clone(q.Topics), Verdicts: make([]*hook.Verdict, len(q.Topics))}
 		}
-		if err != nil {
+		room += roomPerByte * len(t.Subscription.Filter)
+		switch {
+		case err != nil:
 			out.Verdicts[i] = &hook.Verdict{Decision: hook.Deny, Code: mqtt.TopicFilterInvalid, Reason: err.Error()}
-		} else {
+		case len(to) > room:
+			out.Verdicts[i] = new(tooLong)
+		default:
+			room -= len(to)
 			out.Topics[i].Filter, out.Topics[i].Subscription.Filter = topic.Join(t.Subscription.ShareName, to), to
 		}
 	}

@@ -2,6 +2,8 @@ package rewrite
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -88,4 +90,15 @@ func TestCheck_NamesTheOption(t *testing.T) {
 			t.Errorf("%+v: %s: %v", r, option, err)
 		}
 	}
+}
+
+func TestRewrite_GrowthIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{Plugin()}, Set: []string{"max_client_id_size=2000",
+			"plugins.rewrite=on", "rewrite.r.source_topic=a", "rewrite.r.re=a", "rewrite.r.dest_topic=${clientid}"}})
+		c, _ := b.Connect(packet.Connect{ClientID: strings.Repeat("c", 2000)})
+		if codes := c.Subscribe(0, slices.Repeat([]string{"a"}, 50)...); codes[30].IsError() || codes[49] != mqtt.QuotaExceeded {
+			t.Error(codes)
+		}
+	})
 }
