@@ -39,6 +39,7 @@ type sink struct {
 	births   sparkplug.Births // may be nil
 	notes    *ledger.Pool     // the results of noteBirth until they are stored
 	memory   *ledger.Pool     // the rows of a batch
+	replay   *ledger.Pool     // see target.Replayer
 	requests *fair.Gate       // see batch.writeInTurn
 	spans    *span.Hub        // may be nil
 	status   *health.Status
@@ -80,6 +81,11 @@ func (w *worker) run(ctx context.Context) {
 	status := w.sink.status
 	status.Set(w.node, "starting", "")
 	defer status.Set(w.node, "", "")
+	if r, ok := w.target.(target.Replayer); ok {
+		hold := w.sink.replay.Hold(ledger.Mountpoint(w.sink.config.Mountpoint))
+		defer hold.Close()
+		r.SetMemory(hold)
+	}
 	defer w.target.Close()
 	defer w.removal.Wait()
 	attempt := func() error {

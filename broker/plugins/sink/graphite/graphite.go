@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 )
 
@@ -33,6 +34,7 @@ type server struct {
 
 	recent      []batch
 	recentBytes int
+	memory      *ledger.Hold // of recent
 }
 
 // batch is the lines of one write.
@@ -85,15 +87,27 @@ func (s *server) Write(ctx context.Context, records []*target.Record) error {
 	if err := s.send(ctx, lines); err != nil {
 		return err
 	}
-	lines = slices.Clone(lines) // rejected records may have left much capacity
-	s.recent, s.recentBytes = append(s.recent, batch{lines, time.Now()}), s.recentBytes+len(lines)
-	for len(s.recent) > 1 && (time.Since(s.recent[0].sent) > replayWindow || s.recentBytes > maxReplay) {
+	s.keep(slices.Clone(lines)) // rejected records may have left much capacity
+	return nil
+}
+
+// keep adds lines to recent, and forgets the oldest ones as far as necessary.
+func (s *server) keep(lines []byte) {
+	size := len(lines)
+	for len(s.recent) > 0 && (time.Since(s.recent[0].sent) > replayWindow || s.recentBytes+size > maxReplay || s.memory.Reserve(int64(size)) != nil) {
 		s.recentBytes -= len(s.recent[0].lines)
+		s.memory.Release(int64(len(s.recent[0].lines)))
 		s.recent[0] = batch{}
 		s.recent = s.recent[1:]
 	}
-	return nil
+	if len(s.recent) == 0 { // the last batch is always kept
+		s.memory.Charge(int64(size))
+	}
+	s.recent, s.recentBytes = append(s.recent, batch{lines, time.Now()}), s.recentBytes+size
 }
+
+// SetMemory implements target.Replayer.
+func (s *server) SetMemory(h *ledger.Hold) { s.memory = h }
 
 // Preview implements target.Previewer.
 func (s *server) Preview(_ context.Context, rows []*target.Record) ([]string, error) {

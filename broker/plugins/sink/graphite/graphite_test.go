@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/plugins/sink/targettest"
 )
@@ -98,4 +99,19 @@ func TestRowsAreCharged(t *testing.T) {
 		}
 		return e.append
 	})
+}
+
+func TestReplayIsCharged(t *testing.T) {
+	pool := new(ledger.Ledger).Pool(ledger.Budget{Name: "replay", Resource: ledger.Memory, Limit: func() int64 { return 10_000 }})
+	var s server
+	s.SetMemory(pool.Hold(ledger.Mountpoint("")))
+	for _, size := range []int{1000, 1000, 20_000, 1000, 9500, 1000, 1000} {
+		s.keep(make([]byte, size))
+		if pool.Used() != int64(s.recentBytes) || s.recentBytes < size || s.recentBytes > max(size, 10_000) {
+			t.Errorf("after %d bytes, %d are kept and %d charged", size, s.recentBytes, pool.Used())
+		}
+	}
+	if len(s.recent) != 2 {
+		t.Errorf("%d batches are kept", len(s.recent))
+	}
 }

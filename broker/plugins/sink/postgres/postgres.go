@@ -216,6 +216,7 @@ func (d *database) exec(ctx context.Context, parts []*sqltable.Part, dropRepeats
 		batch.ExecParams(sql, d.arrays, nil, []int16{1}, nil) // all parameters are binary
 		batch.ExecParams(guardQuery, [][]byte{[]byte(t.Name), []byte(t.version)}, nil, nil, nil)
 	}
+	d.arrays = reusable(d.arrays)
 	results, err := d.conn.ExecBatch(ctx, &batch).ReadAll()
 	d.repeats = err != nil
 	for i, p := range parts {

@@ -9,7 +9,7 @@ import (
 const (
 	textOID = 25
 	null    = 1<<32 - 1 // in place of the length of an element
-	// maxBuffer is the largest buffer of a column that is kept for the next batch, in bytes.
+	// maxBuffer is the size of all arrays up to which they are kept for the next batch, in bytes.
 	maxBuffer = 2 << 20
 )
 
@@ -19,9 +19,6 @@ func encode(arrays [][]byte, p *sqltable.Part) [][]byte {
 	arrays = append(arrays, make([][]byte, n)...)[:n]
 	for i, a := range arrays {
 		a = a[:0]
-		if cap(a) > maxBuffer {
-			a = nil
-		}
 		// The dimensions, whether there may be NULLs, the type of the elements, their number, and the first index.
 		for _, n := range []uint32{1, 1, textOID, uint32(p.Len()), 1} {
 			a = binary.BigEndian.AppendUint32(a, n)
@@ -34,6 +31,18 @@ func encode(arrays [][]byte, p *sqltable.Part) [][]byte {
 			}
 		}
 		arrays[i] = a
+	}
+	return arrays
+}
+
+// reusable returns the result of encode if it is small enough to be kept, and nil otherwise.
+func reusable(arrays [][]byte) [][]byte {
+	bytes := 0
+	for _, a := range arrays[:cap(arrays)] {
+		bytes += cap(a)
+	}
+	if bytes > maxBuffer {
+		return nil
 	}
 	return arrays
 }

@@ -147,10 +147,11 @@ func (m *Mapping) Append(list []*Record, r *Record, hooked []map[string]any, lim
 				if err != nil {
 					return x.locate(fields[i].Errorf("%w", err))
 				}
-				size, texts = size+valueOverhead+v.size(), texts+len(v.Text)
+				size, texts = size+valueOverhead+v.size()+v.impliedDigits(), texts+len(v.Text)
 			}
 		}
-		if size += m.repeatedBytes(texts); size > limit {
+		size += m.repeatedBytes(texts)
+		if size > limit {
 			return fmt.Errorf("the first %d rows of the message need more than %d bytes, the limit that follows from memory_limit", part.number, limit)
 		}
 		all = append(all, &x)

@@ -123,3 +123,19 @@ func TestHookValueThatNoFieldTakes(t *testing.T) {
 		t.Error("fields may have temp, although row.temp does not read them")
 	}
 }
+
+func TestMapping_CountsImpliedDigits(t *testing.T) {
+	m, err := targettest.Config(t, "rows=payload", "field.f=row").Mapping()
+	if err != nil {
+		t.Fatal(err)
+	}
+	size := func(number string) int {
+		_, n, _ := m.Append(nil, targettest.Record("t", "["+number+"]"), nil, 1<<20)
+		return n
+	}
+	for _, number := range []string{"1e300", `"1E-300"`} {
+		if more := size(number) - size("1"); more < 300 {
+			t.Errorf("%s adds %d bytes", number, more)
+		}
+	}
+}

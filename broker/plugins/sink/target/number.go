@@ -93,6 +93,17 @@ func (d Decimal) round(places int) Decimal {
 	return d
 }
 
+// impliedDigits returns how many digits a value may gain if it is a number, and is written without its exponent.
+func (v Value) impliedDigits() int {
+	if len(v.Text) > maxDigits || !strings.ContainsAny(v.Text, "eE") {
+		return 0
+	}
+	if d, ok := parseDecimal(strings.TrimSpace(v.Text)); ok {
+		return max(d.exponent, -d.exponent)
+	}
+	return 0
+}
+
 // numeral returns the text of a value that is used as a number.
 func (v Value) numeral() string {
 	v = v.Decoded()

@@ -3,6 +3,8 @@ package target
 import (
 	"context"
 	"fmt"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
 // Driver makes the targets of one kind. Immutable.
@@ -42,6 +44,12 @@ type Target interface {
 type Warner interface {
 	// Warnings is called after a successful Connect.
 	Warnings() []*Error
+}
+
+// Replayer is a Target that keeps what it has written, to repeat it after a reconnect.
+type Replayer interface {
+	// SetMemory is called before Connect with the charge for that data. The caller closes it.
+	SetMemory(*ledger.Hold)
 }
 
 // Previewer is a Target that can show what it would write, for sink test.
