@@ -230,15 +230,14 @@ func parseForwardHeader(note string) (p forwardHeader) {
 func (m *Migrator) pass(now time.Time, to membership.Node, client string, p forwardHeader, msg *mqtt.Message, d mqtt.Delivery,
 	b *store.Batch) {
 	if !m.members.Pass(now, to, p.address(client), msg, d, b) {
-		m.reroute(now, to, client, p, msg, d, b)
+		m.reroute(now, client, p, msg, d, b)
 	}
 }
 
 // reroute takes a message for a node that has been removed, as Redirect takes those in its handoff queue. Called without a lock.
-func (m *Migrator) reroute(now time.Time, removed membership.Node, client string, p forwardHeader, msg *mqtt.Message, d mqtt.Delivery,
-	b *store.Batch) {
+func (m *Migrator) reroute(now time.Time, client string, p forwardHeader, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
 	switch {
-	case (removed != 0 || isUnknown(m.table.Lookup(client))) && m.keepOrphan(client, p.orphaned, msg, p.delivery(d), b):
+	case (p.orphaned != 0 || m.lostOwner(client, p)) && m.keepOrphan(client, p.orphaned, msg, p.delivery(d), b):
 	case p.rerouted:
 		m.drop(now, client, p, msg, b)
 	default:
@@ -293,8 +292,10 @@ func (m *Migrator) deliverOrPass(now time.Time, client string, p forwardHeader, 
 	c, old := p.Delivery, p.salvaged || !p.operator && p.generation != claim.Generation
 	switch {
 	case !old:
-	case p.salvaged && isUnknown(claim) && m.KeepOrphan(client, msg, p.delivery(d), b):
+	case claim.Node == 0 && m.lostOwner(client, p) && m.KeepOrphan(client, msg, p.delivery(d), b):
 		return nil
+	case claim.Node == 0 && m.table.Lookup(client).Node != 0: // its owner has just rejoined
+		return m.deliverOrPass(now, client, p, msg, d, b)
 	case hasEnded(claim, p.generation):
 		m.drop(now, client, p, msg, b)
 		return nil

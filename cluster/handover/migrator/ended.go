@@ -5,12 +5,14 @@ import (
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 )
 
-// isUnknown reports whether there is neither an ownership record nor its deletion, as after the removal of the owner.
-func isUnknown(claim table.Ownership) bool { return claim.Node == 0 && claim.Stamp == gossip.Stamp{} }
-
 // hasEnded reports whether no session takes the messages of a generation, given the client's present ownership record.
 func hasEnded(claim table.Ownership, generation gossip.Clock) bool {
-	return claim.Node == 0 || claim.Cleared > generation && generation != claim.Generation
+	return claim.Node == 0 || fences(claim.Facts, generation)
+}
+
+// fences reports whether a session has ended another generation by a clean start.
+func fences(f table.Facts, generation gossip.Clock) bool {
+	return f.Cleared > generation && generation != f.Generation
 }
 
 // AwaitRoutes waits until a node that has just started knows the members of share groups on the nodes that run. It returns false if the node stops.

@@ -72,7 +72,7 @@ func (w *worker) leave(st *step) {
 					p.By = r.By(m.node.Self, n.Origin, n.Delivery.Number)
 				}
 				if p, d := p.of(n.Queued.Delivery), n.Queued.Delivery; !m.members.Pass(now, st.To, p.address(w.session.name), n.Message, d, &w.batch) {
-					stranded = append(stranded, func() { m.reroute(now, st.To, w.session.name, p, n.Message, d, &w.batch) })
+					stranded = append(stranded, func() { m.reroute(now, w.session.name, p, n.Message, d, &w.batch) })
 				}
 			}
 		}

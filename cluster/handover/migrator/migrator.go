@@ -65,6 +65,7 @@ type Migrator struct {
 	remainders map[uint64]*remainder
 	// orphans has the messages for the sessions of removed nodes, by session.
 	orphans map[string][]*remainder
+	lost    lostSessions
 	// releasing is the number of remainders that were taken from orphans, and are being forwarded.
 	releasing int
 	released  map[string]*orphanQueue // by tenant; "" = all other mountpoints

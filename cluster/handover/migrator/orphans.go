@@ -3,6 +3,7 @@ package migrator
 import (
 	"cmp"
 	"context"
+	"hash/maphash"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -14,6 +15,8 @@ import (
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/peer"
+	"github.com/lunemq/lunemq/cluster/gossip"
+	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/handover/transfer"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 )
@@ -25,6 +28,42 @@ import (
 // again, and dropped after cluster.forget_after.
 func (m *Migrator) KeepOrphan(client string, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
 	return m.keepOrphan(client, 0, msg, d, b)
+}
+
+// lostSessions are the sessions whose owners were removed a moment ago. The table cannot tell them from sessions that have ended,
+// but messages that are still on their way to them must become orphans.
+type lostSessions struct {
+	seed   maphash.Seed
+	byHash map[uint64]lostSession // of the name, which may be long
+	last   time.Time              // of the latest removal
+}
+
+// lostSession has what fences needs of table.Facts.
+type lostSession struct{ generation, cleared gossip.Clock }
+
+// rememberLost is how long lostSessions are kept after a removal.
+const rememberLost = 10 * time.Minute
+
+// OwnerRemoved is called with the table's lock held before the ownership record of a removed node is deleted.
+func (m *Migrator) OwnerRemoved(client string, last table.Facts) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.lost.byHash == nil {
+		m.lost = lostSessions{seed: maphash.MakeSeed(), byHash: map[uint64]lostSession{}}
+	}
+	m.lost.last = time.Now()
+	m.lost.byHash[maphash.String(m.lost.seed, client)] = lostSession{last.Generation, last.Cleared}
+}
+
+// lostOwner reports whether a message is for one of the lostSessions, and not for an earlier session of its client.
+func (m *Migrator) lostOwner(client string, p forwardHeader) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.lost.byHash == nil {
+		return false
+	}
+	s, is := m.lost.byHash[maphash.String(m.lost.seed, client)]
+	return is && (p.operator || !fences(table.Facts{Generation: s.generation, Cleared: s.cleared}, p.generation))
 }
 
 // keepPassed is KeepOrphan for a message with a forwardHeader.
@@ -64,6 +103,9 @@ func (m *Migrator) hasOtherMember(client string, group mqtt.Share) (has bool) {
 func (m *Migrator) releaseOrphans(client string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.lost.byHash != nil {
+		delete(m.lost.byHash, maphash.String(m.lost.seed, client))
+	}
 	for _, o := range m.orphans[client] {
 		m.releasing++
 		tenant := fair.Tenant(o.memory)
@@ -175,16 +217,14 @@ func (m *Migrator) passOrphans(ctx context.Context, o *remainder, to *peer.Peer)
 func (m *Migrator) Sweep(now time.Time) {
 	m.mu.Lock()
 	all := maps.Clone(m.orphans)
+	if now.Sub(m.lost.last) >= min(rememberLost, m.node.Config.ForgetAfter/2) { // before their orphans expire
+		m.lost = lostSessions{}
+	}
 	m.mu.Unlock()
-	recent := func(o *remainder) bool { return !m.hasExpired(now, o) }
+	recent := func(o *remainder) bool { return now.Sub(time.Unix(o.Orphaned, 0)) < m.node.Config.ForgetAfter }
 	for client, list := range all {
 		if !slices.ContainsFunc(list, recent) || m.table.Lookup(client).Node != 0 {
 			m.releaseOrphans(client)
 		}
 	}
-}
-
-// hasExpired reports whether orphans have waited for cluster.forget_after.
-func (m *Migrator) hasExpired(now time.Time, o *remainder) bool {
-	return now.Sub(time.Unix(o.Orphaned, 0)) >= m.node.Config.ForgetAfter
 }

@@ -349,10 +349,6 @@ func (m *Migrator) forwardEntries(r *remainder, ended bool, entries transfer.Ent
 			if r.Orphaned == 0 && m.KeepOrphan(r.Client, e.Message, e.Delivery, &b) {
 				continue
 			}
-			if r.Orphaned != 0 && m.hasExpired(time.Now(), r) && m.table.Lookup(r.Client).Node == 0 {
-				m.drop(time.Now(), r.Client, forwardHeader{}.of(e.Delivery), e.Message, &b)
-				continue
-			}
 			e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // the queue has an entry for each identifier
 			m.Salvage(time.Now(), r.Client, r.Epoch, migration.Delivery{}, e.Message, e.Delivery, &b)
 		} else if e.Delivery.Share != nil {

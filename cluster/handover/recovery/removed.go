@@ -169,6 +169,9 @@ func (r *Recovery) Removing(p *peer.Peer) {
 	stayed := map[string]bool{}
 	r.table.Each(log, table.Session, 0, func(x gossip.Record) bool {
 		value, now := format.Read(x.Value), r.table.Ownership(x.Key)
+		if now.Node == p.ID {
+			r.migrator.OwnerRemoved(x.Key, now.Facts)
+		}
 		stayed[x.Key] = now.Node == p.ID || now.Node != 0 && now.Generation != table.ReadFacts(&value).Generation
 		return true
 	})
