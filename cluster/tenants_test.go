@@ -544,3 +544,20 @@ func TestTenants_OverdraftStopsDelayedWills(t *testing.T) {
 		}
 	})
 }
+
+// TestTenants_RetainDelete: the command stores no longer key than a PUBLISH could.
+func TestTenants_RetainDelete(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _, _ := twoTenants(t)
+		x.Node(2).Stop() // so that tombstones stay
+		n := x.Node(1)
+		for size, stored := range map[int]bool{tenancy.MaxKey: true, tenancy.MaxKey + 1: false} {
+			before := poolOf(n, "cluster_tombstones").Used()
+			n.Broker.Admin("retain delete --mountpoint=acme topic=" + strings.Repeat("a", size))
+			scenario.Sleep(time.Second)
+			if more := poolOf(n, "cluster_tombstones").Used() - before; more >= int64(size) != stored {
+				t.Errorf("a topic of %d bytes adds %d", size, more)
+			}
+		}
+	})
+}

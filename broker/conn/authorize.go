@@ -253,7 +253,7 @@ func (c *Conn) undecided(what, topic string, v *hook.Verdict) error {
 // how long the session outlives the connection.
 func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, c *hook.Client, w *packet.Will,
 	expiry time.Duration, record hook.Recorder) (will *mqtt.Will, v hook.Verdict, mod *hook.PublishResult) {
-	if len(w.Topic) > registry.MaxTenantKey && s.Tenants.Of(c.Key.Mountpoint) != nil { // its record has it several times, as JSON
+	if len(w.Topic) > tenancy.MaxKey && s.Tenants.Of(c.Key.Mountpoint) != nil { // its record has it several times, as JSON
 		return nil, longWillTopic, nil
 	}
 	m := &mqtt.Message{Mountpoint: c.Key.Mountpoint, Topic: w.Topic, Payload: w.Payload, Properties: w.Properties,

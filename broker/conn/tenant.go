@@ -248,12 +248,8 @@ func whenCommitted(ctx context.Context, a *tenancy.Account, publish func()) erro
 			return ctx.Err()
 		}
 	}
-	for a.Overcommitted(0) {
-		select {
-		case <-time.After(busyPause):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	if err := a.AwaitCommits(ctx); err != nil {
+		return err
 	}
 	publish()
 	return nil
@@ -390,7 +386,7 @@ func (s *Server) exceedsProperties(m *mqtt.Message) bool {
 }
 
 var longClientID = hook.Verdict{Decision: hook.Deny, Code: mqtt.ClientIdentifierNotValid,
-	Reason: fmt.Sprintf("a client identifier of a tenant may have %d bytes", registry.MaxTenantKey)}
+	Reason: fmt.Sprintf("a client identifier of a tenant may have %d bytes", tenancy.MaxKey)}
 
 // maxTenantUser limits a user name, in bytes. Each queued message and each row of the ledger keeps the name of its principal in memory,
 // also after the user is deleted.
@@ -403,7 +399,7 @@ var longUsername = hook.Verdict{Decision: hook.Deny, Code: mqtt.BadUserNameOrPas
 func (s *Server) refuseNames(c *hook.Client) *hook.Verdict {
 	switch {
 	case s.Tenants.Of(c.Key.Mountpoint) == nil:
-	case len(c.Key.ClientID) > registry.MaxTenantKey:
+	case len(c.Key.ClientID) > tenancy.MaxKey:
 		return &longClientID
 	case len(c.Username) > maxTenantUser:
 		return &longUsername
@@ -412,10 +408,10 @@ func (s *Server) refuseNames(c *hook.Client) *hook.Verdict {
 }
 
 var longRetainedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
-	Reason: fmt.Sprintf("the topic of a tenant's retained message may have %d bytes", registry.MaxTenantKey)}
+	Reason: fmt.Sprintf("the topic of a tenant's retained message may have %d bytes", tenancy.MaxKey)}
 
 var longWillTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
-	Reason: fmt.Sprintf("the topic of a tenant's will may have %d bytes", registry.MaxTenantKey)}
+	Reason: fmt.Sprintf("the topic of a tenant's will may have %d bytes", tenancy.MaxKey)}
 
 // maxClusterRetained limits the payload and properties of a tenant's retained message in a cluster, in bytes. Every node commits it as
 // one entry of its replicated log, and the commits of all tenants wait behind that.
@@ -429,7 +425,7 @@ var largeRetained = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
 func (s *Server) refuseRetained(m *mqtt.Message) *hook.Verdict {
 	switch {
 	case !m.Retain || s.Tenants.Of(m.Mountpoint) == nil:
-	case len(m.Topic) > registry.MaxTenantKey:
+	case len(m.Topic) > tenancy.MaxKey:
 		return &longRetainedTopic
 	case len(m.Payload)+len(m.Properties) > maxClusterRetained && s.Registry.Coordinator != nil:
 		return &largeRetained

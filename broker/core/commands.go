@@ -21,7 +21,7 @@ import (
 // Commands returns the commands of the broker and its parts.
 func (b *Broker) Commands() []admin.Command {
 	node := b.Config().NodeName.String()
-	all := append(registry.Commands(b.Registry, node), router.Commands(b.Router, node, b.Store)...)
+	all := append(registry.Commands(b.Registry, node), router.Commands(b.Router, node, b.Store, b.Tenants)...)
 	all = append(all, query.Command(append(registry.Sources(b.Registry, node), router.Source(b.Router, node))))
 	all = append(all, b.subscriptionCommands(b)...)
 	all = b.start.afterStart(all)

@@ -1,6 +1,9 @@
 package tenancy
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // The bytes of a commit tell little about its cost, which depends on the disk, on replicas and on other nodes. So a tenant that has
 // heavyCommits bytes in progress while the store is slow rests for restFactor times the time beyond slowCommit. Others get the store meanwhile.
@@ -21,6 +24,23 @@ const MaxCommitLoad = 4 << 20
 func (a *Account) Overcommitted(more int) bool {
 	return a != nil && a.CommitLoad()+int64(more) >= MaxCommitLoad
 }
+
+// AwaitCommits waits while the tenant is Overcommitted, or returns the error of ctx. It returns at once for nil.
+func (a *Account) AwaitCommits(ctx context.Context) error {
+	const pause = 2 * time.Millisecond
+	for a.Overcommitted(0) {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// MaxKey is the length in bytes of a tenant's client identifiers, topic filters and retained topics. They are keys in the
+// stores of all nodes, whose indexes and manifests repeat them.
+const MaxKey = 2 << 10
 
 // Rest is called at the end of a commit, while its bytes still count. It keeps them in Surcharge for some time, which is at least Accounts.DiskRest.
 func (a *Account) Rest(bytes int64, began time.Time) {

@@ -37,6 +37,12 @@ func (p *plugin) read(ctx context.Context, c *admin.Call, n *broker.Node) (admin
 	if s := p.configured()[query.Stream]; query.Mountpoint != nil && (s == nil || s.Mountpoint != *query.Mountpoint) {
 		return nil, fmt.Errorf("%w: %s", admin.ErrNotFound, unknown(query.Stream))
 	}
+	if admin.Memory(ctx) != nil && len(c.Arg("topic")) > maxTenantFilter {
+		return nil, fmt.Errorf("%w: topic: the API key of a mountpoint may send %d bytes", admin.ErrUsage, maxTenantFilter)
+	}
+	if err := admin.Reserve(ctx, readerBytes(n, &query)); err != nil {
+		return nil, err
+	}
 	known, partial := false, c.Bool("partial", false)
 	var silent []string
 	for _, d := range append(describeOthers(ctx, n, query.Stream, 5*time.Second), p.describe(n, query.Stream)) {

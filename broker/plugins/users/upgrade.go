@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/fair"
@@ -123,6 +124,8 @@ func (p *plugin) upgradeHashes(ctx context.Context, mountpoint string, list []*u
 		}
 		hashes[i] = pwhash.New(x.password, pwhash.NewSalt())
 	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // a busy tenant must not delay the upgrades of others
+	defer cancel()
 	_, err := p.update(ctx, mountpoint, func(e editor) error {
 		for i, x := range list {
 			if u, err := e.user(x.name); err == nil && u.hash == x.hash { // or it has changed meanwhile

@@ -5,15 +5,19 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
 // retainedCommands implements retain show and retain delete.
-type retainedCommands struct{ router *Router }
+type retainedCommands struct {
+	router  *Router
+	tenants *tenancy.Accounts
+}
 
 // Commands returns the commands about retained messages, and subscription show. node is the value of
 // the column node. Deletions are committed to st.
-func Commands(r *Router, node string, st store.Committer) []admin.Command {
+func Commands(r *Router, node string, st store.Committer, tenants *tenancy.Accounts) []admin.Command {
 	mountpoint := admin.Flag{Name: "mountpoint", Short: "m", Kind: admin.FlagValue, Doc: "mountpoint (default: the default mountpoint)"}
 	return []admin.Command{
 		r.SubscriptionShow(node),
@@ -28,7 +32,7 @@ func Commands(r *Router, node string, st store.Committer) []admin.Command {
 				{Name: "mountpoint", Short: "m", Kind: admin.FlagOptional, Doc: "column; with a value: only this mountpoint, or ~REGEX"},
 			},
 			Columns: retainColumns,
-			Run:     retainedCommands{r}.showRetained,
+			Run:     retainedCommands{r, tenants}.showRetained,
 		},
 		{
 			Path: "retain delete", Confine: admin.ConfineFlag("mountpoint"), Doc: "Delete retained messages\n\nWith a topic name the message is deleted at once. With a filter (a/#, a/+) the command\nshows the matching messages, and deletes them only with --yes.", Changes: true,
@@ -36,7 +40,7 @@ func Commands(r *Router, node string, st store.Committer) []admin.Command {
 			Flags: []admin.Flag{{Name: "topic", Short: "t", Kind: admin.FlagValue, Doc: "topic name or filter"}, mountpoint,
 				{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "delete all messages that match the filter"}},
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
-				return retainedCommands{r}.deleteRetained(ctx, c, st)
+				return retainedCommands{r, tenants}.deleteRetained(ctx, c, st)
 			},
 		},
 		{

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/routing/retain"
@@ -33,13 +34,20 @@ func (rc retainedCommands) deleteRetained(
 	if err := topic.ValidateName(name, 0); err != nil {
 		return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 	}
-	_, err := rc.drop([]*mqtt.Message{{Mountpoint: mountpoint, Topic: name}}, st)
+	if len(name) > tenancy.MaxKey && rc.tenants.Of(mountpoint) != nil && rc.router.retained.Get(mountpoint, name) == nil {
+		return admin.Done, nil // it cannot be published, and a cluster would store its deletion
+	}
+	_, err := rc.drop(ctx, []*mqtt.Message{{Mountpoint: mountpoint, Topic: name}}, st)
 	return admin.Done, err
 }
 
 // drop deletes retained messages in one commit and returns their number. If the commit fails, it
 // restores them.
-func (rc retainedCommands) drop(list []*mqtt.Message, st store.Committer) (n int, err error) {
+func (rc retainedCommands) drop(ctx context.Context, list []*mqtt.Message, st store.Committer) (n int, err error) {
+	caller := admin.Memory(ctx).Principal().Identity().Mountpoint // the operator does not wait
+	if err := rc.tenants.Of(caller).AwaitCommits(ctx); err != nil {
+		return 0, err
+	}
 	b := store.Batch{Sync: true}
 	var old []retain.Snapshot
 	for _, m := range list {
@@ -83,7 +91,7 @@ func (rc retainedCommands) deleteMatching(ctx context.Context, mountpoint, filte
 		}
 		page, cursor, more = rc.router.retained.Page(time.Now(), mountpoint, filter, cursor, 1000, page[:0])
 		if yes {
-			k, err := rc.drop(page, st)
+			k, err := rc.drop(ctx, page, st)
 			n += k
 			if err != nil {
 				return nil, fmt.Errorf("deleted %d retained messages, then failed: %w", n, err)

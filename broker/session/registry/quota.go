@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/session"
@@ -33,11 +34,7 @@ const (
 // their user holds much of it.
 var ErrRoom = errors.New("registry: max_session_memory or memory_limit is nearly reached, and the sessions of this user or its tenant hold most of it: remove sessions or subscriptions of the user, or raise the limit")
 
-// MaxTenantKey is the length in bytes of a tenant's client identifiers, topic filters and retained topics. They are keys in the
-// stores of all nodes, whose indexes and manifests repeat them.
-const MaxTenantKey = 2 << 10
-
-var errLongFilter = fmt.Errorf("registry: a topic filter of a tenant may have %d bytes: use a shorter one", MaxTenantKey)
+var errLongFilter = fmt.Errorf("registry: a topic filter of a tenant may have %d bytes: use a shorter one", tenancy.MaxKey)
 
 var errLongShare = fmt.Errorf("registry: a shared subscription of a tenant may have %d bytes: use a shorter share name or filter", maxTenantShare)
 
@@ -133,7 +130,7 @@ func (c *Client) MaySubscribe(sent string) error {
 	}
 	switch a := c.reg.Tenants.Of(c.key.Mountpoint); {
 	case a == nil:
-	case len(sent) > MaxTenantKey:
+	case len(sent) > tenancy.MaxKey:
 		err = errLongFilter
 	case !strings.HasPrefix(sent, "$share/"):
 	case len(sent) > maxTenantShare:

@@ -8,7 +8,6 @@ import (
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
-	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -140,10 +139,8 @@ func (r commands) recipient(key mqtt.SessionKey) Recipient {
 // commit. It returns their number.
 func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage) bool) (n int, err error) {
 	err = c.edit(ctx, is, func(page []QueuedMessage) error {
-		for c.reg.Tenants.Of(c.key.Mountpoint).Overcommitted(0) { // as for a publisher
-			if !retry.SleepUnless(ctx.Done(), 10*time.Millisecond) {
-				return ctx.Err()
-			}
+		if err := c.reg.Tenants.Of(c.key.Mountpoint).AwaitCommits(ctx); err != nil { // as for a publisher
+			return err
 		}
 		if local, is := to.(*Client); is && local.migrating() {
 			return errMigrating
