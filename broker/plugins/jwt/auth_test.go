@@ -2,11 +2,15 @@ package jwt
 
 import (
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -311,5 +315,21 @@ func TestMountpoint_OfAnotherTenant(t *testing.T) {
 		b.Tenants.Update(map[string]*tenancy.Limits{"beta": new(tenancy.NoLimits())})
 		explains(t, b, valid(`"tenant":"beta"`)+" --listener=tcp.default", "valid token")
 		explains(t, b, valid(`"tenant":"acme"`)+" --listener=tcp.default", "refused", "belongs to the tenant")
+	}
+}
+
+// TestVerify_WorkIsBounded: a token without a key identifier is not tried with any number of slow keys.
+func TestVerify_WorkIsBounded(t *testing.T) {
+	right, _ := ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
+	wrong, _ := ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
+	for others, want := range map[int]bool{15: true, 16: false} {
+		keys := slices.Repeat([]key{{id: "other", algorithms: []string{"ES384"}, public: &wrong.PublicKey}}, others)
+		set := &keySet{keys: append(keys, key{id: "k", algorithms: []string{"ES384"}, public: &right.PublicKey})}
+		x := parseToken([]byte(sign("ES384", "", right, "{}")))
+		without, _ := x.verify(set)
+		x.keyID = "k"
+		if with, _ := x.verify(set); without != want || !with {
+			t.Errorf("after %d other keys: valid is %v without an identifier, and %v with it", others, without, with)
+		}
 	}
 }

@@ -2,6 +2,8 @@ package jwt
 
 import (
 	"bytes"
+	"crypto/ecdsa"
+	"crypto/rsa"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -59,23 +61,44 @@ func decodeObject[T any](part string) (object map[string]T) {
 	return object
 }
 
-// verify reports whether a key of set, which may be nil, has signed the token. It tries all keys that fit: several may
-// have the same identifier, and the token or a key may have none. named reports whether one has the token's identifier.
+// verify reports whether a key of set, which may be nil, has signed the token. It tries the keys that fit, up to maxVerifyWork:
+// several may have the same identifier, and the token or a key may have none. named reports whether one has the token's identifier.
 func (t *token) verify(set *keySet) (valid, named bool) {
 	if set == nil {
 		return false, false
 	}
+	work := 0
 	for i := range set.keys {
 		k := &set.keys[i]
 		if t.keyID != "" && k.id != "" && t.keyID != k.id {
 			continue
 		}
 		named = named || t.keyID != "" && k.id != ""
-		if slices.Contains(k.algorithms, t.algorithm) && jwtlib.GetSigningMethod(t.algorithm).Verify(t.signed, t.signature, k.public) == nil {
+		if !slices.Contains(k.algorithms, t.algorithm) {
+			continue
+		}
+		work += verifyWork(k.public)
+		if work <= maxVerifyWork && jwtlib.GetSigningMethod(t.algorithm).Verify(t.signed, t.signature, k.public) == nil {
 			return true, named
 		}
 	}
 	return false, named
+}
+
+// maxVerifyWork limits the keys that are tried for one token to some tens of milliseconds.
+const maxVerifyWork = 256
+
+// verifyWork returns about the time of a verification with a key, relative to RSA with 2048 bits.
+func verifyWork(public any) int {
+	switch k := public.(type) {
+	case *rsa.PublicKey:
+		return k.N.BitLen() * k.N.BitLen() / (minRSA * minRSA)
+	case *ecdsa.PublicKey:
+		if k.Params().BitSize > 256 {
+			return 16
+		}
+	}
+	return 1
 }
 
 // claims are the members of a token's payload, with numbers as json.Number.
