@@ -320,6 +320,27 @@ func TestJSONSchema(t *testing.T) {
 	}
 }
 
+func TestJSONSchema_MeteredKeywords(t *testing.T) {
+	codecPasses(t, `
+		local unique = jsonschema.compile('{"uniqueItems": true}')
+		assert(jsonschema.validate(unique, '[1, -1, "1", [1], [[1]], [1, 1], {"1": 1}, ["1", 1], true, "true", null, 0, false, "", [], {}]'))
+		assert(jsonschema.validate(unique, '"aa"'))
+		rejects("items at 0 and 2 are equal", jsonschema.validate(unique, '[10, 2, 1.0e1]'))
+		rejects("are equal", jsonschema.validate(unique, '[{"a": 1, "b": [2]}, {"b": [2.0], "a": 1}]'))
+		rejects("are equal", jsonschema.validate(unique, {0.5, 0.5}))
+		local many = {}
+		for i = 1, 10000 do many[i] = {i} end
+		assert(jsonschema.validate(unique, many))
+		local enum = jsonschema.compile('{"items": {"enum": [1, "a"]}}')
+		assert(jsonschema.validate(enum, '[1.0, "a"]'))
+		rejects("at '/1': value must be one of", jsonschema.validate(enum, '[1, 2]'))
+		local regex = jsonschema.compile('{"format": "regex"}', {assert_format = true})
+		assert(jsonschema.validate(regex, '"(?i)a+"') and jsonschema.validate(regex, '1'))
+		rejects("missing closing", jsonschema.validate(regex, '"(a"'))
+		rejects("1024 bytes", jsonschema.validate(regex, '"' .. ("a"):rep(1025) .. '"'))`, "")
+	codecExceeds(t, `jsonschema.validate(jsonschema.compile('{"items": {"enum": [' .. ("true,"):rep(999) .. 'true]}}'), "[" .. ("1,"):rep(2000) .. "1]")`, "")
+}
+
 func TestVerify(t *testing.T) {
 	codecPasses(t, `
 		local all = json.decode(vectors)

@@ -221,6 +221,10 @@ func (c *compiledSchema) meter(s *jsonschema.Schema) {
 	if own != nil {
 		metered.Name = own.Name
 	}
+	if metered.Name == "regex" {
+		own = &jsonschema.Format{Validate: c.checkRegex}
+	}
+	c.replaceKeywords(s)
 	metered.Validate = func(v any) error {
 		c.charge(s, own != nil, v)
 		if own != nil {
@@ -237,9 +241,6 @@ const visitSteps = 30
 // charge charges what a subschema does with a value itself, and its visits to subschemas that return before they charge.
 func (c *compiledSchema) charge(s *jsonschema.Schema, hasFormat bool, v any) {
 	visits, steps := 1+len(s.AllOf)+len(s.AnyOf)+len(s.OneOf), 0
-	if s.Enum != nil {
-		steps = 4 * len(s.Enum.Values)
-	}
 	switch v := v.(type) {
 	case string:
 		steps += len(v) / bytesPerStep
@@ -253,45 +254,10 @@ func (c *compiledSchema) charge(s *jsonschema.Schema, hasFormat bool, v any) {
 		}
 	case []any:
 		visits += len(v)
-		if s.UniqueItems {
-			steps += uniqueSteps(v)
-		}
 	}
 	c.state.Spend(c.L, steps+visitSteps*visits)
 	c.left -= visits
 	if c.describing && c.left < 0 {
 		reject("the value does not match, and is too large to say where")
 	}
-}
-
-// uniqueSteps returns the cost of uniqueItems. Arrays and objects with equal hashes are easy to make, and are compared
-// with each other.
-func uniqueSteps(items []any) int {
-	size, nested := 0, 0
-	for _, item := range items {
-		n := weight(item)
-		switch size += n; item.(type) {
-		case []any, map[string]any:
-			nested++
-		}
-	}
-	return 20*size + nested*size/4
-}
-
-// weight returns the number of values in a value.
-func weight(v any) int {
-	n := 1
-	switch v := v.(type) {
-	case string:
-		n += len(v) / (16 * bytesPerStep)
-	case []any:
-		for _, item := range v {
-			n += weight(item)
-		}
-	case map[string]any:
-		for _, item := range v {
-			n += weight(item)
-		}
-	}
-	return n
 }
