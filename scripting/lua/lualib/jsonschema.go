@@ -180,6 +180,9 @@ func (c *compiledSchema) validate(L *lua.LState, v any) {
 			return cmp.Or(slices.Compare(a.InstanceLocation, b.InstanceLocation), cmp.Compare(a.SchemaURL, b.SchemaURL))
 		})
 	}
+	for i, name := range violation.InstanceLocation { // a decoded value can repeat one long name at each level
+		violation.InstanceLocation[i] = name[:min(len(name), 300)]
+	}
 	text := (&jsonschema.ValidationError{InstanceLocation: violation.InstanceLocation, ErrorKind: violation.ErrorKind}).Error()
 	reject("%.300s", text)
 }

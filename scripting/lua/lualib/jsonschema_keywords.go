@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"math/big"
+	"regexp"
 	"regexp/syntax"
 	"slices"
 	"strings"
@@ -22,7 +23,7 @@ func (k keyword) Validate(ctx *jsonschema.ValidatorContext, v any) { k(ctx, v) }
 // compareSteps is what comparing or hashing one value costs, in instructions.
 const compareSteps = 20
 
-// replaceKeywords replaces enum and uniqueItems, whose work in the library could be neither charged nor interrupted.
+// replaceKeywords replaces enum, uniqueItems and patterns, whose work in the library could be neither charged nor interrupted.
 func (c *compiledSchema) replaceKeywords(s *jsonschema.Schema) {
 	if s.Enum != nil {
 		only := &jsonschema.Schema{DraftVersion: s.DraftVersion, Location: s.Location, Enum: s.Enum}
@@ -41,6 +42,40 @@ func (c *compiledSchema) replaceKeywords(s *jsonschema.Schema) {
 		s.Extensions = append(s.Extensions, keyword(c.checkUnique))
 	}
 	s.Enum, s.UniqueItems = nil, false
+	if re, is := s.Pattern.(*regexp.Regexp); is {
+		s.Pattern = meteredPattern{re, c}
+	}
+	for pattern, schema := range maps.Clone(s.PatternProperties) {
+		if re, is := pattern.(*regexp.Regexp); is {
+			delete(s.PatternProperties, pattern)
+			s.PatternProperties[meteredPattern{re, c}] = schema
+		}
+	}
+}
+
+// meteredPattern is a jsonschema.Regexp whose match of a long text ends at script.timeout.
+type meteredPattern struct {
+	*regexp.Regexp
+	schema *compiledSchema
+}
+
+func (p meteredPattern) MatchString(text string) bool {
+	const shortText = 4 << 10
+	p.schema.state.Spend(p.schema.L, min(len(text), shortText))
+	if len(text) <= shortText {
+		return p.Regexp.MatchString(text)
+	}
+	return p.MatchReader(meteredText{strings.NewReader(text), p.schema})
+}
+
+type meteredText struct {
+	text   *strings.Reader
+	schema *compiledSchema
+}
+
+func (t meteredText) ReadRune() (rune, int, error) {
+	t.schema.state.Spend(t.schema.L, 1)
+	return t.text.ReadRune()
 }
 
 // checkUnique implements uniqueItems in linear time.
