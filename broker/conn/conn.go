@@ -68,6 +68,7 @@ type pendingWork struct {
 	jobs       *retainJobs        // nil = none
 	feeds      *feedings          // nil = none
 	live       map[uint64]uint64  // liveSum by liveKey, see noteLive; nil = not noted
+	livePeak   int                // see shrink.Delete
 	idle       []func()           // called once no input of the client is being processed
 	throttled  time.Time          // input is paused until this time
 	stuck      time.Time          // when the socket stopped being writable

@@ -220,7 +220,7 @@ func (c *Conn) deliverRetained(now time.Time, cl *registry.Client, p *retainedPa
 			after = append(after, f)
 		}
 		if c.pending != nil && len(c.pending.live) > 0 {
-			delete(c.pending.live, liveKey(m)) // it was not live
+			shrink.Delete(&c.pending.live, &c.pending.livePeak, liveKey(m)) // it was not live
 		}
 		n, bytes = n+1, bytes+m.Size()
 	}
@@ -395,7 +395,7 @@ func liveSum(m *mqtt.Message) uint64 {
 // endLive ends noteLive, unless retained messages are still to be sent. Called with the lock held.
 func (c *Conn) endLive() {
 	if c.pending != nil && c.pending.live != nil && c.pending.jobs == nil {
-		c.pending.live = nil
+		c.pending.live, c.pending.livePeak = nil, 0
 		c.releasePending()
 	}
 }

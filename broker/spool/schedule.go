@@ -133,7 +133,7 @@ func (s *Schedule) parseLocked(now time.Time, m *mqtt.Message, accepted bool) (m
 	}
 	stored := *m
 	stored.KeepOwner = true
-	stored.Topic = target
+	stored.Topic = strings.Clone(target) // the prefix may be long
 	if !m.Expires.IsZero() {
 		stored.Expires = m.Expires.Add(due.Sub(now))
 	}

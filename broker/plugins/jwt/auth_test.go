@@ -326,10 +326,18 @@ func TestVerify_WorkIsBounded(t *testing.T) {
 		keys := slices.Repeat([]key{{id: "other", algorithms: []string{"ES384"}, public: &wrong.PublicKey}}, others)
 		set := &keySet{keys: append(keys, key{id: "k", algorithms: []string{"ES384"}, public: &right.PublicKey})}
 		x := parseToken([]byte(sign("ES384", "", right, "{}")))
-		without, _ := x.verify(set)
+		without, _ := x.verify(set, true)
 		x.keyID = "k"
-		if with, _ := x.verify(set); without != want || !with {
+		if with, _ := x.verify(set, true); without != want || !with {
 			t.Errorf("after %d other keys: valid is %v without an identifier, and %v with it", others, without, with)
 		}
+	}
+}
+
+func TestRoles_KeepNoMoreThanIsCharged(t *testing.T) {
+	p := &provider{Provider: Provider{RolesClaim: "roles"}}
+	g, r := p.grants(&subject{claims: claims{"roles": slices.Repeat([]any{"a"}, 1000)}})
+	if r != nil || len(g.Roles) != 1 || cap(g.Roles) > 2 {
+		t.Errorf("%v; room for %d roles", r, cap(g.Roles))
 	}
 }

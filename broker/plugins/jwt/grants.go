@@ -19,7 +19,7 @@ func (p *provider) grants(s *subject) (*acl.Grants, *refusal) {
 			return nil, p.refuse("roles_claim", err)
 		}
 		slices.Sort(roles)
-		g.Roles = slices.Compact(roles)
+		g.Roles = slices.Clone(slices.Compact(roles)) // a session keeps them, and must not keep more of the claim
 	}
 	var rules ruleList
 	var denyRest bool

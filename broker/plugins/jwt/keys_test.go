@@ -73,7 +73,7 @@ func sign(algorithm, id string, private any, claims string) string {
 }
 
 func verifies(set *keySet, text string) bool {
-	valid, _ := parseToken([]byte(text)).verify(set)
+	valid, _ := parseToken([]byte(text)).verify(set, false)
 	return valid
 }
 

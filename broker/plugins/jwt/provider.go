@@ -86,9 +86,9 @@ func (p *provider) checkHeader(t *token) *refusal {
 // verifyCached checks the signature with the keys at hand. named reports whether they have the token's key identifier.
 func (p *provider) verifyCached(t *token) (valid, named bool) {
 	if p.hmac != nil {
-		return t.verify(p.hmac)
+		return t.verify(p.hmac, false)
 	}
-	return t.verify(p.cache.keys.Load())
+	return t.verify(p.cache.keys.Load(), p.Mountpoint != "" && p.KeyFile == "") // a tenant may choose these keys
 }
 
 // verifyFresh checks a signature that no cached key verifies, after loading the keys again. A dry run loads nothing.

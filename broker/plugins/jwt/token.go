@@ -61,9 +61,9 @@ func decodeObject[T any](part string) (object map[string]T) {
 	return object
 }
 
-// verify reports whether a key of set, which may be nil, has signed the token. It tries the keys that fit, up to maxVerifyWork:
+// verify reports whether a key of set, which may be nil, has signed the token. It tries the keys that fit, if limited up to maxVerifyWork:
 // several may have the same identifier, and the token or a key may have none. named reports whether one has the token's identifier.
-func (t *token) verify(set *keySet) (valid, named bool) {
+func (t *token) verify(set *keySet, limited bool) (valid, named bool) {
 	if set == nil {
 		return false, false
 	}
@@ -78,7 +78,7 @@ func (t *token) verify(set *keySet) (valid, named bool) {
 			continue
 		}
 		work += verifyWork(k.public)
-		if work <= maxVerifyWork && jwtlib.GetSigningMethod(t.algorithm).Verify(t.signed, t.signature, k.public) == nil {
+		if (!limited || work <= maxVerifyWork) && jwtlib.GetSigningMethod(t.algorithm).Verify(t.signed, t.signature, k.public) == nil {
 			return true, named
 		}
 	}
@@ -134,7 +134,9 @@ func (c claims) texts(path string) ([]string, error) {
 		switch x := element.(type) {
 		case string:
 			if path == "scope" || path == "scp" { // RFC 8693 §4.2
-				texts = append(texts, strings.Fields(x)...)
+				for scope := range strings.FieldsSeq(x) {
+					texts = append(texts, strings.Clone(scope)) // a session may keep it
+				}
 			} else {
 				texts = append(texts, x)
 			}

@@ -144,7 +144,7 @@ func (c *Config) rolesOf(groups []string) (roles []string) {
 		}
 	}
 	slices.Sort(roles)
-	return slices.Compact(roles)
+	return slices.Clone(slices.Compact(roles)) // a session keeps them
 }
 
 // equal reports whether two configurations have the same settings.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,6 +69,9 @@ func (p *plugin) certificate(topic string, message func() *mqtt.Message) *mqtt.M
 	p.births.Inc(1)
 	m := *message()
 	m.Topic, m.Retain, m.Expires = t.Certificate(), true, time.Time{}
+	if m.Size() < 4<<10 { // a small message is one allocation, which the copy would keep
+		m.Payload, m.Properties = slices.Clone(m.Payload), slices.Clone(m.Properties)
+	}
 	return &m
 }
 

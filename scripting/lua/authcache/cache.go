@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
@@ -57,9 +58,15 @@ const (
 	costTopic  = 128
 )
 
+// ordinaryOwner is the size of certificates and user name up to which the sweeps bound the memory of refused connections.
+const ordinaryOwner = 8 << 10
+
 // size returns the memory of an entry in bytes.
 func (e *entry) size() int64 {
 	n := costEntry + len(e.id.Mountpoint) + len(e.id.ClientID) + len(e.id.Username)
+	if e.owner != nil { // the entry keeps it after a refusal, when nothing else is charged for it
+		n += max(0, int(e.owner.Through().CertBytes)+len(e.owner.Username)-ordinaryOwner)
+	}
 	for _, r := range e.rules {
 		n += costRule + 2*len(r.Pattern)
 		if r.Modify != nil {
@@ -208,6 +215,9 @@ func (s *shard) insert(key mqtt.SessionKey, e entry) error {
 		list = list[1:]
 	}
 	s.entries[key] = append(slices.Clip(list), e)
+	if e.memory != nil && len(key.ClientID) > tenancy.MaxKey { // recent is not charged; Insert removes the entry when it needs the room
+		return nil
+	}
 	s.recent = append(s.recent, key)
 	if len(s.recent) >= 2*sweepEvery {
 		s.sweepLocked()
@@ -220,7 +230,7 @@ func (s *shard) sweepLocked() {
 	for _, key := range s.recent[:sweepEvery] {
 		s.keepLocked(key, func(e *entry) bool { return !e.ended() })
 	}
-	s.recent = append(s.recent[:0], s.recent[sweepEvery:]...)
+	s.recent = slices.Delete(s.recent, 0, sweepEvery)
 }
 
 // keepLocked removes the entries of a client identifier for which f returns false.

@@ -340,3 +340,10 @@ func TestSameAsLinearSearch(t *testing.T) {
 		}
 	}
 }
+
+func TestInsert_ChargesALargeOwner(t *testing.T) {
+	c, pool := charged()
+	if err := c.Insert(&hook.Client{Listener: &hook.ListenerInfo{CertBytes: 40 << 10}}, key, "", nil, nil); err != nil || pool.Used() < 32<<10 {
+		t.Errorf("%v; %d bytes are charged", err, pool.Used())
+	}
+}

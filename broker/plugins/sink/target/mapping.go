@@ -132,6 +132,9 @@ func (m *Mapping) Append(list []*Record, r *Record, hooked []map[string]any, lim
 	r.shared.paths = map[*jsonpath.Path]Value{}
 	common := rowOverhead + EscapedSize(r.Message.Topic) + EscapedSize(r.Message.Publisher.ClientID) + len(r.Message.Properties) +
 		2*valueOverhead*len(r.Properties().UserProperties) // drivers may add these to each row
+	for _, c := range []string{" ", ",", "="} { // the line protocol escapes them
+		common += strings.Count(r.Message.Topic, c)
+	}
 	origin, _ := strconv.ParseUint(r.ID[16:], 16, 64)
 	all := list
 	err = m.split(r, hooked, func(part *row) error {
