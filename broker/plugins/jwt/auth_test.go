@@ -341,3 +341,34 @@ func TestRoles_KeepNoMoreThanIsCharged(t *testing.T) {
 		t.Errorf("%v; room for %d roles", r, cap(g.Roles))
 	}
 }
+
+func TestConfig_ProvidersOfTenantsNeedIssuers(t *testing.T) {
+	beta := Provider{Issuer: "b", URL: "https://b", Mountpoint: "beta"}
+	for _, tt := range []struct {
+		acme    Provider
+		refused bool
+	}{
+		{Provider{URL: "https://a", Mountpoint: "acme"}, true},
+		{Provider{URL: "https://a", Mountpoint: "acme", Issuer: "b"}, true},
+		{Provider{URL: "https://a", Mountpoint: "acme", Issuer: "a"}, false},
+		{Provider{URL: "https://b", Mountpoint: "acme"}, false},
+		{Provider{URL: "https://a", Mountpoint: "beta"}, false},
+		{Provider{URL: "https://a"}, false},
+	} {
+		c, refused := Config{Providers: map[string]Provider{"acme": tt.acme, "beta": beta}}, false
+		c.CheckConfig(func(key, _, _ string) { refused = refused || key == "jwt.acme.jwks_url" })
+		if refused != tt.refused {
+			t.Errorf("%+v: refused is %v", tt.acme, refused)
+		}
+	}
+}
+
+func TestSource_HeadersAreBounded(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Long", strings.Repeat("a", 100<<10))
+	}))
+	defer server.Close()
+	if _, err := (source{url: server.URL, timeout: time.Minute}).load(t.Context()); !strings.Contains(fmt.Sprint(err), "headers exceeded") {
+		t.Error(err)
+	}
+}

@@ -50,6 +50,9 @@ type Provider struct {
 
 func (c *Config) names() []string { return slices.Sorted(maps.Keys(c.Providers)) }
 
+// ofTenant reports whether the provider is bound to a mountpoint that may be a tenant.
+func (p *Provider) ofTenant() bool { return p.Mountpoint != "" && p.Mountpoint != "off" }
+
 // discovers reports whether the keys come from OpenID Connect discovery.
 func (p *Provider) discovers() bool { return p.URL == "" && p.KeyFile == "" && p.Secret.IsZero() }
 
@@ -82,6 +85,27 @@ func (c *Config) CheckConfig(report func(key, text, remedy string)) {
 			key := "jwt." + name + "." + setting
 			report(key, key+" "+text, remedy)
 		})
+		if p.URL != "" && p.ofTenant() {
+			c.checkIssuer(name, "jwks_url", report)
+		}
+	}
+}
+
+// checkIssuer reports a provider that would accept the tokens of another mountpoint's provider if it had a copy of that
+// one's public key. setting is the source of its keys.
+//
+// Spec: RFC 8725 §3.8.
+func (c *Config) checkIssuer(name, setting string, report func(key, text, remedy string)) {
+	p, prefix := c.Providers[name], "jwt."+name+"."
+	for _, otherName := range c.names() {
+		other := c.Providers[otherName]
+		sameKeys := p.URL == other.URL && p.KeyFile == other.KeyFile
+		if other.Secret.IsZero() && !sameKeys && other.Mountpoint != p.Mountpoint && (p.ofTenant() || other.ofTenant()) &&
+			(p.Issuer == "" || p.Issuer == other.Issuer) {
+			report(prefix+setting, fmt.Sprintf("whoever provides the keys of %s can move the clients of jwt.%s into its mountpoint", prefix+setting, otherName),
+				"set "+prefix+"issuer to a value that no other provider has")
+			return
+		}
 	}
 }
 
@@ -150,6 +174,11 @@ func (c *Config) ConfigWarnings(report func(key, text, remedy string)) {
 			if len(p.Audience) == 0 {
 				report(prefix+setting, prefix+"audience is not set: tokens that the provider issued for other applications are accepted", "set it to the audience of this broker")
 			}
+		}
+		if p.KeyFile != "" && p.ofTenant() { // only a warning, because the operator can check the file
+			c.checkIssuer(name, "key_file", report)
+		} else if p.URL != "" && !p.ofTenant() { // it is probably the operator's
+			c.checkIssuer(name, "jwks_url", report)
 		}
 		if secret, _ := p.secret(); !p.Secret.IsZero() && len(secret) < minSecret {
 			report(prefix+"secret", prefix+"secret is short: whoever has one token can guess it offline", "use at least 32 random bytes")

@@ -88,7 +88,7 @@ func (p *provider) verifyCached(t *token) (valid, named bool) {
 	if p.hmac != nil {
 		return t.verify(p.hmac, false)
 	}
-	return t.verify(p.cache.keys.Load(), p.Mountpoint != "" && p.KeyFile == "") // a tenant may choose these keys
+	return t.verify(p.cache.keys.Load(), p.ofTenant() && p.KeyFile == "") // a tenant may choose these keys
 }
 
 // verifyFresh checks a signature that no cached key verifies, after loading the keys again. A dry run loads nothing.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/conf/tlsconfig"
 	"github.com/lunemq/lunemq/conf/value"
 )
@@ -98,7 +99,7 @@ func (s source) newClient() (*http.Client, error) {
 		return nil, err
 	}
 	return &http.Client{
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: security},
+		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: security, MaxResponseHeaderBytes: 64 << 10},
 		CheckRedirect: func(next *http.Request, before []*http.Request) error {
 			if len(before) > maxRedirects || before[len(before)-1].URL.Scheme == "https" && next.URL.Scheme != "https" {
 				return errors.New("too many redirects, or one from https to http")
@@ -125,7 +126,7 @@ func (s source) discover(ctx context.Context, client *http.Client) (string, erro
 	keys, valid := parseURL(document.Keys)
 	issuer, _ := parseURL(s.issuer)
 	switch {
-	case err != nil || !valid:
+	case err != nil || !valid || len(document.Keys) > maxQuoted:
 		return "", fmt.Errorf("%s: not an OpenID Connect configuration with jwks_uri", address)
 	case document.Issuer != s.issuer:
 		return "", fmt.Errorf("%s names the issuer %.200q; set issuer to exactly that", address, document.Issuer)
@@ -135,6 +136,9 @@ func (s source) discover(ctx context.Context, client *http.Client) (string, erro
 	return document.Keys, nil
 }
 
+// maxQuoted limits a text of the server that an error repeats, in bytes. Each refused login has a copy.
+const maxQuoted = 2 << 10
+
 // maxDocument is the size limit of an answer, in bytes.
 const maxDocument = 1 << 20
 
@@ -142,6 +146,9 @@ func get(ctx context.Context, client *http.Client, address string) (text []byte,
 	defer func() {
 		if inner := errors.Unwrap(err); inner != nil { // a *url.Error repeats the URL, with its query
 			err = inner
+		}
+		if err != nil && len(err.Error()) > maxQuoted {
+			err = errors.New(admin.Abbreviate(err.Error(), maxQuoted))
 		}
 		err = wrap(value.HideURLSecrets(address), err)
 	}()
