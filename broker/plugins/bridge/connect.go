@@ -43,7 +43,6 @@ func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions
 	if own, limit := int(r.spec.MaxPacketSize), &x.link.limits.packet; own > 0 && (*limit == 0 || own < *limit) {
 		*limit = own
 	}
-	remote.maxPacket = maxHeader // without incoming patterns, no message is stored
 	if r.hasIncoming() {
 		var own *packet.Connack
 		if x.local, own, err = r.connectLocal(r.sessionKey(r.node), false); err != nil {
@@ -173,7 +172,9 @@ func (b *bridge) dial(ctx context.Context, open func(ctx context.Context, networ
 		}
 		nc = framed
 	}
-	return newWire(nc, mqtt.Version(s.Version)), nil
+	w := newWire(nc, mqtt.Version(s.Version))
+	w.maxPacket = maxHeader // until there is a place for messages
+	return w, nil
 }
 
 // connectLocal connects to a persistent session of the local broker.

@@ -111,6 +111,10 @@ const idProofPrefix = "$lunemq-bridge-proof/"
 // this broker's: any client can learn an ID and query with it. The proof is a second filter of the
 // UNSUBSCRIBE, which needs no ACL rule, is not stored, and is ignored by brokers that do not know it.
 func (b *bridge) proveBrokerID(there *wire) {
+	if there.proved { // a remote broker that repeats its answer must not fill the output
+		return
+	}
+	there.proved = true
 	p := &packet.Unsubscribe{PacketID: idProofPacketID, Filters: []string{idQueryPrefix + b.set.brokerID}}
 	if b.set.proof != "" {
 		p.Filters = append(p.Filters, idProofPrefix+b.set.proof)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"net/url"
 	"sync"
@@ -27,6 +28,9 @@ type webSocket struct {
 	writing sync.Mutex // held while a frame is written
 }
 
+// maxHandshake limits the server's part of the opening handshake, in bytes.
+const maxHandshake = 64 << 10
+
 // upgrade does the opening handshake. It closes nc if ctx ends first.
 func upgrade(ctx context.Context, nc net.Conn, to value.Address, path string) (net.Conn, error) {
 	u, err := url.ParseRequestURI(path)
@@ -38,7 +42,15 @@ func upgrade(ctx context.Context, nc net.Conn, to value.Address, path string) (n
 		u.Host = "localhost"
 	}
 	defer context.AfterFunc(ctx, func() { _ = nc.Close() })()
-	in, _, err := ws.Dialer{Protocols: []string{"mqtt"}}.Upgrade(nc, u)
+	limited := &io.LimitedReader{R: nc, N: maxHandshake}
+	in, _, err := ws.Dialer{Protocols: []string{"mqtt"}}.Upgrade(struct {
+		io.Reader
+		io.Writer
+	}{limited, nc}, u)
+	if err != nil && limited.N == 0 {
+		err = errors.New("the answer to the handshake has more than 64 kB")
+	}
+	limited.N = math.MaxInt64 // in continues to read from it
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), withoutSource(err))
 	}

@@ -31,6 +31,7 @@ type wire struct {
 	maxQueued int   // bytes of output, see room
 	skipped   bool  // the last PUBLISH was above maxPacket, and lacks its properties and payload
 	invalid   error // why the last PUBLISH lacks its properties; nil = it has them
+	proved    bool  // see proveBrokerID
 	hasWill   bool  // the peer must publish the will however the connection ends
 
 	mu        sync.Mutex

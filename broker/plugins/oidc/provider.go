@@ -52,7 +52,8 @@ func newProvider(c *Config) (*provider, error) {
 	}
 	return &provider{c, &http.Client{
 		Transport: limitedTransport{&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: security, MaxConnsPerHost: 16,
-			IdleConnTimeout: providerTimeout, TLSHandshakeTimeout: providerTimeout}},
+			MaxResponseHeaderBytes: 64 << 10,
+			IdleConnTimeout:        providerTimeout, TLSHandshakeTimeout: providerTimeout}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Timeout:       providerTimeout,
 	}}, nil

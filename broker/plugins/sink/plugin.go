@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/internal/health"
@@ -170,9 +171,9 @@ func settingError(c *target.Config, err error) error {
 	return &value.SettingError{Setting: setting, Err: errors.New(describe(c, err))}
 }
 
-// describe returns the text of an error in one line and without secrets.
+// describe returns the text of an error in one line, of limited length and without secrets.
 func describe(c *target.Config, err error) string {
-	return strings.Join(strings.Fields(c.Redact(err.Error())), " ")
+	return strings.Join(strings.Fields(admin.Abbreviate(c.Redact(err.Error()), 4<<10)), " ")
 }
 
 func (s *sink) spoolName() string { return "sink." + s.config.Name }

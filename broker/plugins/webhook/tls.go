@@ -30,7 +30,8 @@ func newClient(cfg *Config, log *slog.Logger) (*http.Client, error) {
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
-			DialContext: t.plain.DialContext, DialTLSContext: t.dial, DisableCompression: true,
+			MaxResponseHeaderBytes: 64 << 10,
+			DialContext:            t.plain.DialContext, DialTLSContext: t.dial, DisableCompression: true,
 			MaxConnsPerHost: cfg.MaxConnections, MaxIdleConnsPerHost: cfg.MaxConnections,
 			IdleConnTimeout: cfg.IdleTimeout,
 		},

@@ -218,6 +218,9 @@ func (d *database) exec(ctx context.Context, parts []*sqltable.Part, dropRepeats
 	}
 	d.arrays = reusable(d.arrays)
 	results, err := d.conn.ExecBatch(ctx, &batch).ReadAll()
+	if err == nil && len(results) != 2*len(parts) {
+		err = errAnswer
+	}
 	d.repeats = err != nil
 	for i, p := range parts {
 		d.repeats = d.repeats || results[2*i].CommandTag.RowsAffected() < int64(p.Len())
@@ -228,11 +231,11 @@ func (d *database) exec(ctx context.Context, parts []*sqltable.Part, dropRepeats
 // forgetChanged removes the tables from the cache whose definitions have changed.
 func (d *database) forgetChanged(ctx context.Context, parts []*sqltable.Part) (changed bool, err error) {
 	for _, p := range parts {
-		now, err := query(ctx, d.conn, "SELECT "+versionOf, p.Table.Name)
+		now, err := query(ctx, d.conn, "SELECT "+versionOf, p.Table.Name, 1)
 		if err != nil {
 			return false, err
 		}
-		if now[0][0] != d.tables[p.Table.Name].version {
+		if len(now) == 0 || now[0][0] != d.tables[p.Table.Name].version {
 			delete(d.tables, p.Table.Name)
 			changed = true
 		}

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -53,9 +54,15 @@ FROM pg_index
 WHERE indrelid = $1::oid AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL AND indexprs IS NULL ORDER BY indnkeyatts, indexrelid`
 )
 
-func query(ctx context.Context, conn *pgconn.PgConn, sql, parameter string) (rows [][]string, err error) {
+var errAnswer = errors.New("the answer of the server does not fit the query")
+
+// query returns rows that have so many columns.
+func query(ctx context.Context, conn *pgconn.PgConn, sql, parameter string, columns int) (rows [][]string, err error) {
 	result := conn.ExecParams(ctx, sql, [][]byte{[]byte(parameter)}, nil, nil, nil).Read()
 	for _, r := range result.Rows {
+		if len(r) != columns {
+			return nil, errAnswer
+		}
 		var row []string
 		for _, v := range r {
 			row = append(row, string(v))
@@ -67,7 +74,7 @@ func query(ctx context.Context, conn *pgconn.PgConn, sql, parameter string) (row
 
 // describe reads a table from the catalog. The error is a *target.Error if the table does not fit the settings.
 func describe(ctx context.Context, conn *pgconn.PgConn, c *target.Config, name string) (*table, error) {
-	found, err := query(ctx, conn, tableQuery, name)
+	found, err := query(ctx, conn, tableQuery, name, 6)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +83,7 @@ func describe(ctx context.Context, conn *pgconn.PgConn, c *target.Config, name s
 		return nil, c.Errorf("table", "create it, or correct the setting; a name with capitals needs double quotes", "the table %s does not exist", name)
 	}
 	oid, quoted, unlogged, asynchronous := found[0][0], found[0][1], found[0][2] == "u", found[0][3] == "off"
-	rows, err := query(ctx, conn, columnQuery, oid)
+	rows, err := query(ctx, conn, columnQuery, oid, 11)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +95,7 @@ func describe(ctx context.Context, conn *pgconn.PgConn, c *target.Config, name s
 		setClass(&x, r[4], r[5], modifier)
 		d.Columns, values[x.Name] = append(d.Columns, x), expression(&x, r[3], r[7])
 	}
-	if rows, err = query(ctx, conn, indexQuery, oid); err != nil {
+	if rows, err = query(ctx, conn, indexQuery, oid, 1); err != nil {
 		return nil, err
 	}
 	d.Unique = make([][]string, len(rows))

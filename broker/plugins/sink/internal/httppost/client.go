@@ -97,7 +97,7 @@ func (x *Client) do(ctx context.Context, method string, to *url.URL, body []byte
 		if err != nil {
 			return nil, err
 		}
-		x.transport = &http.Transport{TLSClientConfig: config, IdleConnTimeout: 30 * time.Second}
+		x.transport = &http.Transport{TLSClientConfig: config, IdleConnTimeout: 30 * time.Second, MaxResponseHeaderBytes: 64 << 10}
 	}
 	request, err := http.NewRequestWithContext(ctx, method, to.String(), bytes.NewReader(body))
 	if err != nil {

@@ -107,7 +107,7 @@ func (x *Column) cell(r *target.Record) (Cell, error) {
 		text, err = x.convert(v, r.Arrival)
 	}
 	if err != nil {
-		return Cell{}, x.Field.Errorf("%w (column of type %s)", err, x.Type)
+		return Cell{}, x.Field.Errorf("%w (column of type %.100s)", err, x.Type)
 	}
 	return Cell{Text: text}, nil
 }
