@@ -71,18 +71,29 @@ func (t *target) finish(err error) {
 	t.stats.endpoint.failed(t.Hook, err)
 }
 
+// awaitConnection limits a tenant, "" for none, to three quarters of the connections to a host. Package http gives them out in the
+// order of the requests. The caller must call release unless there is an error.
+func (e *Engine) awaitConnection(ctx context.Context, t *target, tenant string) (release func(), err error) {
+	if tenant == "" {
+		return func() {}, nil
+	}
+	u, err := url.Parse(t.Endpoint.text)
+	if err != nil {
+		return nil, plain(err)
+	}
+	return e.requests.Take(ctx, tenant+"\x00"+u.Host, max(1, 3*t.stats.endpoint.connections()/4))
+}
+
 func (e *Engine) post(ctx context.Context, t *target, tenant string, body []byte) ([]byte, time.Duration, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, t.Endpoint.text, bytes.NewReader(body))
 	if err != nil {
 		return nil, 0, plain(err)
 	}
-	if tenant != "" { // package http gives out the connections to a host in the order of the requests
-		release, err := e.requests.Take(ctx, tenant+"\x00"+req.URL.Host, t.stats.endpoint.connections())
-		if err != nil {
-			return nil, 0, err
-		}
-		defer release()
+	release, err := e.awaitConnection(ctx, t, tenant)
+	if err != nil {
+		return nil, 0, err
 	}
+	defer release()
 	req.Header = http.Header{
 		"Content-Type": {"application/json"}, "User-Agent": {"LuneMQ"},
 		"vernemq-hook": {t.Hook}, // in the spelling of VerneMQ

@@ -49,7 +49,7 @@ func (h *Hooks) notifyHolding(key mqtt.SessionKey, name string, m *mqtt.Message,
 			fill(&v)
 			f := arguments(name, &v)
 			f.payload(&t.Webhook, &v)
-			err := h.engine.deliver(t, at, f.body())
+			err := h.engine.deliver(t, fair.Tenant(memory), at, f.body())
 			h.engine.reportSpan(t, &v, at, err)
 			if h.engine.stopped.Err() == nil {
 				release()
@@ -79,14 +79,20 @@ func (t *target) notificationBytes(fill func(*schema.Values), m *mqtt.Message) i
 
 // deliver sends a notification that was queued at the time at. It retries if the endpoint cannot be
 // reached. Its error has been counted.
-func (e *Engine) deliver(t *target, at time.Time, body []byte) error {
+func (e *Engine) deliver(t *target, tenant string, at time.Time, body []byte) error {
 	var backoff retry.Backoff
 	for {
 		if err := e.stopped.Err(); err != nil {
 			e.undelivered.Add(1)
 			return err
 		}
-		_, _, err := e.call(e.stopped, t, "", body)
+		release, err := e.awaitConnection(e.stopped, t, tenant) // before response_timeout begins
+		if err != nil {
+			e.undelivered.Add(1)
+			return err
+		}
+		_, _, err = e.call(e.stopped, t, "", body)
+		release()
 		if err == errGone {
 			e.undelivered.Add(1)
 			return err

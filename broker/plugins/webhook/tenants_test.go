@@ -127,3 +127,19 @@ func TestNotificationBytes_CoverTheRequest(t *testing.T) {
 		}
 	}
 }
+
+func TestConnections_TenantLeavesAQuarter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, to := new(Engine), &target{stats: &stats{endpoint: new(endpoint)}}
+		to.stats.endpoint.configure(8, 0, 0)
+		for _, tenant := range []string{"acme", "beta"} {
+			for i := range 7 {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				if _, err := e.awaitConnection(ctx, to, tenant); (err == nil) != (i < 6) {
+					t.Errorf("request %d of %s: %v", i+1, tenant, err)
+				}
+				cancel()
+			}
+		}
+	})
+}
