@@ -3,6 +3,7 @@ package tenant
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
@@ -28,7 +29,8 @@ func (*plugin) Commands(host *broker.Host) []admin.Command {
 		{Path: "tenant set", Args: withLimits, Changes: true, Run: x.set,
 			Doc: "Change limits of a tenant\n\nOther limits stay as they are. A lower limit disconnects no client and deletes no message."},
 		{Path: "tenant delete", Args: []admin.Arg{which}, Changes: true, Run: x.delete,
-			Doc: "Delete the limits and metrics of a tenant\n\nIts clients, sessions, retained messages, users and API keys stay. Its listeners then admit all\nlogin sources, so delete them first."},
+			Flags: []admin.Flag{{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "also if listeners or settings still name the mountpoint"}},
+			Doc:   "Delete the limits and metrics of a tenant\n\nIts clients, sessions, retained messages, users and API keys stay. Its listeners then admit all\nlogin sources, so delete them first."},
 		{Path: "tenant show", Args: only, Columns: columns, Confine: admin.ConfineArg("mountpoint"), Run: x.show,
 			Doc: "Show the tenants with their limits"},
 		{Path: "tenant usage", Args: only, Columns: usageColumns, Confine: admin.ConfineArg("mountpoint"), Scope: admin.ScopeAllByDefault, Run: x.usage,
@@ -89,10 +91,30 @@ func (cmds commands) set(ctx context.Context, c *admin.Call) (admin.Result, erro
 	})
 }
 
+// references returns the listeners and the other settings of this node that name a mountpoint.
+func (cmds commands) references(mountpoint string) (names []string) {
+	for _, l := range cmds.host.LoginPolicies() {
+		if l.Mountpoint == mountpoint {
+			names = append(names, "listener."+l.Listener)
+		}
+	}
+	for _, v := range cmds.host.ActiveConfig().Values() {
+		if name, is := strings.CutSuffix(v.Key, ".mountpoint"); is && v.Value == mountpoint && !strings.HasPrefix(name, "listener") {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 func (cmds commands) delete(ctx context.Context, c *admin.Call) (admin.Result, error) {
+	left := cmds.references(c.Arg("mountpoint"))
 	return cmds.change(ctx, c, func(tx *shared.Tx, mountpoint string, _ *tenancy.Limits, exists bool) error {
 		if !exists {
 			return errUnknown(mountpoint)
+		}
+		if len(left) > 0 && !c.Bool("yes", false) {
+			return fmt.Errorf("these would use the mountpoint %q without the limits of a tenant: %s; remove them first, or use --yes",
+				mountpoint, strings.Join(left, ", "))
 		}
 		tx.Delete(mountpoint)
 		return nil

@@ -108,7 +108,8 @@ func TestConnections(t *testing.T) {
 		b.Connect(clean("third"))
 		expectMetric(t, b, "tenant_connections", 2)
 		expectMetric(t, b, "tenant_connections_refused", 1)
-		says(t, b, "tenant delete mountpoint=acme", "Done")
+		says(t, b, "tenant delete mountpoint=acme", "listener.tcp.default; remove them first")
+		says(t, b, "tenant delete mountpoint=acme --yes", "Done")
 		b.Connect(clean("fourth"))
 	})
 }

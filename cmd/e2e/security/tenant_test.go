@@ -136,3 +136,11 @@ func TestTenant_NameFromProxy(t *testing.T) {
 		r.Command("set", "listener.tcp.beta.proxy_protocol_use_cn_as_username=on")
 	}
 }
+
+// TestTenant_DeleteWithProvider: the clients of a token provider would stay, without any limit.
+func TestTenant_DeleteWithProvider(t *testing.T) {
+	r := e2etest.ServeWithACL(t, "topic #\n", "plugins.jwt=on", "jwt.a.secret="+strings.Repeat("s", 32), "jwt.a.mountpoint=acme")
+	r.Says("tenant add mountpoint=acme", "Done")
+	r.Says("tenant delete mountpoint=acme", "jwt.a; remove them first")
+	r.Says("tenant show", "acme")
+}
