@@ -291,11 +291,11 @@ func (m *Migrator) deliverOrPass(now time.Time, client string, p forwardHeader, 
 	claim, self := m.table.Lookup(client), m.node.Self
 	c, old := p.Delivery, p.salvaged || !p.operator && p.generation != claim.Generation
 	switch {
-	case !old:
 	case claim.Node == 0 && m.lostOwner(client, p) && m.KeepOrphan(client, msg, p.delivery(d), b):
 		return nil
 	case claim.Node == 0 && m.table.Lookup(client).Node != 0: // its owner has just rejoined
 		return m.deliverOrPass(now, client, p, msg, d, b)
+	case !old:
 	case hasEnded(claim, p.generation):
 		m.drop(now, client, p, msg, b)
 		return nil
@@ -333,7 +333,7 @@ func (m *Migrator) deliverOrPass(now time.Time, client string, p forwardHeader, 
 	if !taken && (to == self || to == 0) && m.table.Lookup(client).Stamp != claim.Stamp { // it may have been replaced meanwhile
 		return m.deliver(now, client, p, msg, d, b)
 	}
-	if !taken && (to == self || to == 0 && p.share != nil) {
+	if !taken && (to == self || to == 0 && (p.share != nil || p.operator)) {
 		m.drop(now, client, p, msg, b)
 	} else if !taken && to != 0 {
 		m.pass(now, to, client, p, msg, d, b)

@@ -63,7 +63,8 @@ func (m *Migrator) lostOwner(client string, p forwardHeader) bool {
 		return false
 	}
 	s, is := m.lost.byHash[maphash.String(m.lost.seed, client)]
-	return is && (p.operator || !fences(table.Facts{Generation: s.generation, Cleared: s.cleared}, p.generation))
+	anyGeneration := p.generation == 0 && !p.salvaged // of an operator, or of Recover without an owner
+	return is && (anyGeneration || !fences(table.Facts{Generation: s.generation, Cleared: s.cleared}, p.generation))
 }
 
 // keepPassed is KeepOrphan for a message with a forwardHeader.
