@@ -144,13 +144,16 @@ func (m *Mapping) Append(list []*Record, r *Record, hooked []map[string]any, lim
 		x.row, x.ID = part, fmt.Sprintf("%s%016x", r.ID[:16], origin+uint64(part.number))
 		size += common + part.value.size()
 		texts := len(r.Message.Topic)
-		for _, fields := range [][]Field{m.fields, m.templates} {
+		for k, fields := range [][]Field{m.fields, m.templates} {
 			for i := range fields {
 				v, err := x.undeclared(&fields[i])
 				if err != nil {
 					return x.locate(fields[i].Errorf("%w", err))
 				}
-				size, texts = size+valueOverhead+v.size()+v.impliedDigits(), texts+len(v.Text)
+				size += valueOverhead + v.size() + v.impliedDigits()
+				if k > 0 || i >= len(m.config.Fields) { // tags and templates make the series
+					texts += len(v.Text)
+				}
 			}
 		}
 		size += m.repeatedBytes(texts)
