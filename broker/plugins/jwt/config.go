@@ -103,7 +103,7 @@ func (c *Config) checkIssuer(name, setting string, report func(key, text, remedy
 		if other.Secret.IsZero() && !sameKeys && other.Mountpoint != p.Mountpoint && (p.ofTenant() || other.ofTenant()) &&
 			(p.Issuer == "" || p.Issuer == other.Issuer) {
 			report(prefix+setting, fmt.Sprintf("whoever provides the keys of %s can move the clients of jwt.%s into its mountpoint", prefix+setting, otherName),
-				"set "+prefix+"issuer to a value that no other provider has")
+				"set "+prefix+"issuer to a value that no other provider has, or give both the same "+setting)
 			return
 		}
 	}
