@@ -53,6 +53,7 @@ type chunkScan struct {
 	size           int64
 	valid          int64 // offset of the first bad chunk, or of the end
 	bad            bool  // there is a bad chunk, which may be a torn write
+	badStart       bool  // no whole record precedes it
 	resumed        bool  // a record begins after the bad chunk
 	trailingData   bool  // bytes other than zero follow the bad chunk
 	closed         bool  // the log has its end marker, and no bad chunk before it
@@ -94,6 +95,7 @@ type chunkReader struct {
 	log     uint32
 	record  func([]byte)
 	parts   []byte // of the current record
+	begun   bool   // record was called
 	partial bool   // parts has the beginning of a record
 }
 
@@ -120,7 +122,7 @@ func (r *chunkReader) block(at int64, b []byte) bool {
 		}
 		r.partial = false
 		if !r.result.bad {
-			r.result.bad, r.result.valid = true, at+int64(i)
+			r.result.bad, r.result.badStart, r.result.valid = true, !r.begun, at+int64(i)
 			if len(rest) >= shortHead {
 				r.result.trailingData = !zeros(rest[min(len(rest), shortHead+int(binary.LittleEndian.Uint16(rest[4:]))):])
 			}
@@ -169,7 +171,7 @@ func (r *chunkReader) chunk(head, data []byte) {
 	}
 	r.parts = append(r.parts, data...)
 	if last {
-		r.partial = false
+		r.partial, r.begun = false, true
 		r.record(r.parts)
 	}
 }

@@ -77,6 +77,9 @@ func (s *files) readLogs(m manifest, synced syncState, batch func([]byte)) (dama
 		} else if !errors.Is(err, iofs.ErrNotExist) {
 			return nil, err
 		}
+		if x.badStart { // the missing changes may be those of a torn write to this log
+			before, within = 0, before+within
+		}
 		gaps += before
 		if text == "" {
 			continue

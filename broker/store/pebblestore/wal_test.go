@@ -2,6 +2,7 @@ package pebblestore
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
+	pebblerecord "github.com/cockroachdb/pebble/v2/record"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
@@ -338,5 +341,35 @@ func TestBackup_OfDamagedLog(t *testing.T) {
 	}
 	if _, err := Open("backup", Options{FS: mem}); !errors.Is(err, ErrDamaged) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// TestReadLogs_TornStart: a power failure may keep later blocks of a new log without its first ones. That is damage only if they were synced.
+func TestReadLogs_TornStart(t *testing.T) {
+	var log bytes.Buffer
+	w := pebblerecord.NewLogWriter(&log, 2, pebblerecord.LogWriterConfig{WriteWALSyncOffsets: func() bool { return true }})
+	for i := range 4 {
+		batch := make([]byte, logBlock+1000)
+		binary.LittleEndian.PutUint64(batch, uint64(firstSeq+i))
+		batchrepr.SetCount(batch, 1)
+		if _, err := w.WriteRecord(batch); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for _, lost := range []int{0, logBlock} {
+		s, torn := &files{dir: "/", options: Options{FS: vfs.NewMem()}}, bytes.Clone(log.Bytes())
+		clear(torn[lost:][:4096])
+		if err := writeSynced(s.options.FS, "/"+logName(2), bytes.NewReader(torn)); err != nil {
+			t.Fatal(err)
+		}
+		for _, synced := range []int64{0, 2 * logBlock} {
+			damage, err := s.readLogs(manifest{}, syncState{logs: []extent{{number: 2, size: synced}}}, func([]byte) {})
+			if err != nil || (damage != nil) != (synced > 0) {
+				t.Errorf("lost at %d, with %d bytes synced: %v, %v", lost, synced, damage, err)
+			}
+		}
 	}
 }
