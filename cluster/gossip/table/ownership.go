@@ -168,3 +168,10 @@ func (t *Table) noteWithdrawn(c *gossip.Change) {
 func (t *Table) Sweep(now time.Time) {
 	maps.DeleteFunc(t.withdrawn, func(_ string, x withdrawn) bool { return now.Sub(x.at) > time.Minute })
 }
+
+// Following returns the stamp for a record that renews or deletes an ownership record of this node. It does not beat
+// the ownership record of a later connection to another node, which has the same epoch if that node had not received
+// this one's.
+func (t *Table) Following(claim gossip.Stamp) gossip.Stamp {
+	return gossip.Stamp{Epoch: claim.Epoch, Clock: claim.Clock + 1, Node: t.node.Self}
+}

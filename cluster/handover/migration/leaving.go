@@ -1,5 +1,7 @@
 package migration
 
+import "slices"
+
 // Receive takes a message of a node.
 func (m *Machine) Receive(from Node, x *Message) []Effect {
 	s := m.get(x.Client)
@@ -126,6 +128,17 @@ func (m *Machine) FormerOwners(client string) (nodes []Node) {
 		}
 	}
 	return nodes
+}
+
+// ReleasedTo returns the sessions whose messages this node forwards to n, sorted.
+func (m *Machine) ReleasedTo(n Node) (clients []string) {
+	for client, s := range m.sessions {
+		if s.Next == n {
+			clients = append(clients, client)
+		}
+	}
+	slices.Sort(clients)
+	return clients
 }
 
 // Remove says that a session of this node has expired or was deleted. Earlier owners forget it at once.

@@ -1,6 +1,8 @@
 package migrator
 
 import (
+	"math"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -56,7 +58,7 @@ func (w *worker) leave(st *step) {
 	m, now := w.migrator, time.Now()
 	r, _ := migration.ParseRecord(st.record)
 	m.sendDurably(st.To, &st.Message, &w.batch)
-	var stranded []func() // the next owner may have left the cluster
+	var stranded *remainder // the next owner may have been removed
 	former, err := w.migrations.EndDeparture(w.session.key, &w.batch, func(_ uint64, subs []mqtt.Subscription) bool {
 		w.saveFormer(subs)
 		w.leaveBacklog(st.Message.ID)
@@ -72,17 +74,29 @@ func (w *worker) leave(st *step) {
 					p.By = r.By(m.node.Self, n.Origin, n.Delivery.Number)
 				}
 				if p, d := p.of(n.Queued.Delivery), n.Queued.Delivery; !m.members.Pass(now, st.To, p.address(w.session.name), n.Message, d, &w.batch) {
-					stranded = append(stranded, func() { m.reroute(now, w.session.name, p, n.Message, d, &w.batch) })
+					stranded = w.keepStranded(stranded, n.Message, d)
 				}
 			}
 		}
 		return true
 	})
-	for _, reroute := range stranded { // not under the client's lock
-		reroute()
-	}
 	w.session.former, w.session.attached, w.session.subsEpoch = former, false, 0
 	w.report(err)
+}
+
+// keepStranded adds a message that the next owner cannot take to the batch, and returns the remainder that has it. r is nil for the
+// first message. The remainder is forwarded after the commit.
+func (w *worker) keepStranded(r *remainder, msg *mqtt.Message, d mqtt.Delivery) *remainder {
+	m := w.migrator
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if r == nil {
+		r = &remainder{Client: w.session.name, ID: rand.Uint64(), Epoch: w.session.epoch, UpTo: math.MaxUint64, Released: true}
+		m.remainders[r.ID] = r
+		w.batch.Then(func(error) { m.node.Go(func() { m.keep(r) }) })
+	}
+	m.appendTo(r, msg, d, &w.batch)
+	return r
 }
 
 // resubscribe gives the subscriber for a session that has left the subscriptions that the session has by now. The Number of

@@ -18,6 +18,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/handover/transfer"
+	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
@@ -53,6 +54,20 @@ func (m *Migrator) OwnerRemoved(client string, last table.Facts) {
 	}
 	m.lost.last = time.Now()
 	m.lost.byHash[maphash.String(m.lost.seed, client)] = lostSession{last.Generation, last.Cleared}
+}
+
+// NextOwnerRemoved deletes the ownership records that this node still has for sessions that it has released to a removed node. Only
+// that node has them, and would give them up for these records if it rejoins. Called with the table's lock held.
+func (m *Migrator) NextOwnerRemoved(n membership.Node) {
+	m.mu.Lock()
+	clients := m.machine.ReleasedTo(n)
+	m.mu.Unlock()
+	for _, client := range clients {
+		if c := m.table.Ownership(client); c.Node == m.node.Self {
+			m.OwnerRemoved(client, c.Facts)
+			m.table.Delete(!c.Volatile, table.Session, client, m.table.Following(c.Stamp))
+		}
+	}
 }
 
 // lostOwner reports whether a message is for one of the lostSessions, and not for an earlier session of its client.

@@ -55,6 +55,7 @@ const (
 
 // Leaving is members.Events.Leaving. A node that has left in order has no sessions, and is not waited for.
 func (r *Recovery) Leaving(n membership.Node) bool {
+	r.migrator.NextOwnerRemoved(n)
 	if x := r.removed[n]; x != nil {
 		return x.waits
 	}

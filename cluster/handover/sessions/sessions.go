@@ -334,18 +334,11 @@ func (s *Sessions) takeEnded() func(time.Time) {
 				s.Node.Registry.Get(key) == nil && !s.Migrator.Left(name) {
 				waits := s.Node.Registry.Lifecycle.NotifyWhenReported(key) || s.Wills.Holds(name)
 				if !waits {
-					s.Table.Delete(!e.Volatile, table.Session, name, s.following(e.Stamp))
+					s.Table.Delete(!e.Volatile, table.Session, name, s.Table.Following(e.Stamp))
 				}
 			}
 		}
 	}
-}
-
-// following returns the stamp for a record that renews or deletes an ownership record of this node. It does not beat
-// the ownership record of a later connection to another node, which has the same epoch if that node had not received
-// this one's.
-func (s *Sessions) following(claim gossip.Stamp) gossip.Stamp {
-	return gossip.Stamp{Epoch: claim.Epoch, Clock: claim.Clock + 1, Node: s.Node.Self}
 }
 
 // Receive takes a frame of kind link.Ownership.

@@ -132,13 +132,13 @@ func (s *Sessions) watch(changes []gossip.Change) {
 		}
 		if change.Kind == table.Session && !change.Lost && change.Before.Present && change.Before.Node == s.Node.Self && change.Now.Stamp.Node == 0 &&
 			s.Migrator.Owns(change.Key) {
-			s.Table.Put(true, table.Session, change.Key, s.following(change.Before.Stamp), change.Before.Value)
+			s.Table.Put(true, table.Session, change.Key, s.Table.Following(change.Before.Stamp), change.Before.Value)
 			s.Node.Wake()
 		}
 		if change.Kind != table.Session || !change.Lost || !change.Now.Present {
 			continue
 		}
-		stamp := s.following(change.Now.Stamp)
+		stamp := s.Table.Following(change.Now.Stamp)
 		if s.Table.Get(table.Session, change.Key).Stamp.Compare(change.Now.Stamp) >= 0 {
 			continue
 		} else if s.Migrator.Owns(change.Key) || s.Migrator.Left(change.Key) { // the new owner may not have claimed it yet
@@ -155,7 +155,7 @@ func (s *Sessions) watch(changes []gossip.Change) {
 func (s *Sessions) deleteFormerRecord(change *gossip.Change) {
 	stored := table.OwnershipOf(s.Table.GetDurable(table.Session, change.Key))
 	if s.Table.Shadowed(change.Key, stored) && stored.Generation == table.OwnershipOf(change.Before).Generation {
-		s.Table.DeleteSuperseded(table.Session, change.Key, s.following(stored.Stamp))
+		s.Table.DeleteSuperseded(table.Session, change.Key, s.Table.Following(stored.Stamp))
 		s.Node.Wake()
 	}
 }
