@@ -25,6 +25,7 @@ type bridge struct {
 	clientID  atomic.Pointer[string]         // at the remote broker; never nil
 	peer      atomic.Pointer[string]         // broker ID of the remote broker, nil = unknown
 	localAddr atomic.Pointer[netip.AddrPort] // of the connection to the remote broker
+	seenFrom  atomic.Pointer[netip.AddrPort] // the last localAddr that has logged in at this broker
 	active    atomic.Int32                   // nodes of this machine that are the active one
 	position  atomic.Int32                   // of the address: 0 = Spec.Remote, then Spec.Fallbacks
 	inFlight  atomic.Int64

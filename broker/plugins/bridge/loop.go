@@ -116,7 +116,7 @@ func (b *bridge) proveBrokerID(there *wire) {
 	}
 	there.proved = true
 	p := &packet.Unsubscribe{PacketID: idProofPacketID, Filters: []string{idQueryPrefix + b.set.brokerID}}
-	if b.set.proof != "" {
+	if b.set.proof != "" && !b.ofTenant() { // the tenant could impersonate the bridges of others with it
 		p.Filters = append(p.Filters, idProofPrefix+b.set.proof)
 	}
 	there.send(p)
@@ -158,6 +158,7 @@ func (s *Bridges) OnRegister(c *hook.Client, _ *hook.Properties) {
 	peer := netip.AddrPortFrom(c.Peer.Addr().Unmap(), c.Peer.Port())
 	for _, b := range *s.list.Load() {
 		if from := b.localAddr.Load(); from != nil && *from == peer && *b.clientID.Load() == c.Key.ClientID {
+			b.seenFrom.Store(from)
 			b.setPeer(s.brokerID)
 		}
 	}
@@ -169,11 +170,18 @@ func (b *bridge) isLoopback() bool {
 	return peer != nil && *peer == b.set.brokerID
 }
 
-// isLoopClient reports whether a client is the other end of a bridge that leads back. Two such
+// loopsWith reports whether b and other both lead back. A tenant's remote broker can claim so, but that claim alone has no effect on
+// other mountpoints.
+func (b *bridge) loopsWith(other *bridge) bool {
+	return b.isLoopback() && other.isLoopback() &&
+		(other.spec.mountpoint() == b.spec.mountpoint() || !other.ofTenant() || other.seenFrom.Load() != nil && other.seenFrom.Load() == other.localAddr.Load())
+}
+
+// isLoopClient reports whether b leads back, and a client is the other end of a bridge that does too. Two such
 // bridges must not exchange messages.
-func (s *Bridges) isLoopClient(client mqtt.SessionKey) bool {
-	return slices.ContainsFunc(*s.list.Load(),
-		func(b *bridge) bool { return *b.clientID.Load() == client.ClientID && b.isLoopback() })
+func (b *bridge) isLoopClient(client mqtt.SessionKey) bool {
+	return b.isLoopback() && slices.ContainsFunc(*b.set.list.Load(),
+		func(other *bridge) bool { return *other.clientID.Load() == client.ClientID && b.loopsWith(other) })
 }
 
 // recordEcho records a message from a bridge that leads back, which the other such bridges receive
@@ -183,7 +191,7 @@ func (r *relay) recordEcho(name string, payload []byte, now time.Time) {
 		return
 	}
 	for _, other := range *r.b.set.list.Load() {
-		if t, _ := matchIn(other.topics, name); t != nil && other.isLoopback() && (other != r.b || r.b.echoed(t, r.link.noEcho)) {
+		if t, _ := matchIn(other.topics, name); t != nil && other.loopsWith(r.b) && (other != r.b || r.b.echoed(t, r.link.noEcho)) {
 			other.echoes.sent(name, payload, now)
 		}
 	}
@@ -274,5 +282,5 @@ func (b *bridge) wouldLoop(m *mqtt.Message) bool {
 		return false
 	}
 	peer, known := b.peerClient()
-	return known && m.Publisher.ClientID == peer.ClientID || b.isLoopback() && b.set.isLoopClient(m.Publisher)
+	return known && m.Publisher.ClientID == peer.ClientID || b.isLoopClient(m.Publisher)
 }

@@ -11,9 +11,14 @@ const (
 	copies = 2
 )
 
+// ofTenant reports whether the bridge is in the mountpoint of a tenant, which may control the remote broker.
+func (b *bridge) ofTenant() bool {
+	return b.spec.mountpoint() != "" && b.set.host.Tenants().Of(b.spec.mountpoint()) != nil
+}
+
 // pool returns the pool that the bridge is charged to, or nil outside a tenant.
 func (b *bridge) pool() *ledger.Pool {
-	if mountpoint := b.spec.mountpoint(); mountpoint == "" || b.set.host.Tenants().Of(mountpoint) == nil {
+	if !b.ofTenant() {
 		return nil
 	}
 	return b.set.memory

@@ -1,0 +1,63 @@
+package bridge_test
+
+import (
+	"net"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/client"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/bridge"
+)
+
+// TestTenant_RemoteClaimsLoopback: a tenant's remote broker answers with this broker's ID. It gets no proof of that ID, and
+// its messages do not suppress equal ones in a bridge of another mountpoint.
+func TestTenant_RemoteClaimsLoopback(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	b, p := start(t, brokertest.Options{}, nowhere)
+	b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+	p.configure("bridge.tcp.br="+b.Addr, "bridge.tcp.br.topic.1=t in 1 copy/ $empty", "bridge.tcp.br.mqtt_version=4",
+		"bridge.tcp.acme="+l.Addr().String(), "bridge.tcp.acme.topic.1=* both 1", "bridge.tcp.acme.mqtt_version=4", "bridge.tcp.acme.mountpoint=acme")
+	c, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	message := packet.Publish{Topic: "t", Payload: []byte("x"), QoS: 1, PacketID: 1}
+	for remote, acknowledged := client.New(c, 0), false; !acknowledged; {
+		got, err := remote.Receive()
+		if err != nil {
+			t.Fatal(err)
+		}
+		switch got := got.(type) {
+		case *packet.Connect:
+			_ = remote.Send(&packet.Connack{})
+		case *packet.Subscribe:
+			_ = remote.Send(&packet.Suback{PacketID: got.PacketID, Codes: make([]mqtt.ReasonCode, len(got.Topics))})
+			if id, ok := strings.CutPrefix(got.Topics[0].Filter, "$lunemq-bridge/"); ok {
+				_ = remote.Send(&packet.Publish{Topic: got.Topics[0].Filter, Payload: []byte(id)})
+			}
+		case *packet.Unsubscribe:
+			if len(got.Filters) != 1 {
+				t.Errorf("the remote broker got %q", got.Filters)
+			}
+			p.wait("up", func(bridge.Row) bool {
+				return slices.ContainsFunc(p.Rows(), func(r bridge.Row) bool { return r.Name == "br" && isUp(r) })
+			})
+			_ = remote.Send(&message)
+		case *packet.Puback:
+			acknowledged = true
+		}
+	}
+	sub := subscriber(b, "copy/t")
+	sub.Publish(message)
+	sub.Take()
+}
