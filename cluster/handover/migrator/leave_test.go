@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
@@ -79,5 +81,56 @@ func TestLeave_NextOwnerRemoved(t *testing.T) {
 				scenario.Expect(t, scenario.ExpectResumed(t, x.Node(3)), "copied", "recorded")
 			})
 		})
+	}
+}
+
+// TestLeave_RemovedAtAnyMoment: either node dies at some point of a migration, is removed, and rejoins at once or later. The session
+// keeps the messages from before the migration, and those that were published while the node was down.
+func TestLeave_RemovedAtAnyMoment(t *testing.T) {
+	for _, victim := range []int{1, 2} {
+		for _, absence := range []time.Duration{0, time.Minute} {
+			for at := 500 * time.Microsecond; at < 20*time.Millisecond; at += longtest.Pick(6*time.Millisecond, time.Millisecond) {
+				t.Run(fmt.Sprint(victim, absence, at), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { removeDuringMigration(t, victim, at, absence) })
+				})
+			}
+		}
+	}
+}
+
+func removeDuringMigration(t *testing.T, victim int, at, absence time.Duration) {
+	x := clustertest.Open(t, 3, clustertest.Options{Latency: time.Millisecond, Log: slog.New(slog.DiscardHandler)})
+	c, pub := scenario.ConnectPair(x, 1, 3)
+	c.Close()
+	scenario.Quiesce()
+	missing := map[string]bool{}
+	publish := func() {
+		name := fmt.Sprint(len(missing))
+		missing[name] = true
+		scenario.PublishEach(t, pub, fmt.Sprintf("%60000s", name))
+	}
+	for range 12 { // a part stays behind as a backlog
+		publish()
+	}
+	scenario.Quiesce()
+	c = scenario.SendConnect(t, x.Node(2), scenario.Persistent("c"))
+	scenario.Sleep(at)
+	scenario.CutLink(x, 1, 2) // so that its last output is lost
+	x.Node(victim).Kill()
+	x.Heal()
+	c.Close()
+	publish()
+	scenario.Sleep(30 * time.Second)
+	publish()
+	if err := x.Node(3).TakeOut(x.Node(victim)); err != nil {
+		t.Fatal(err)
+	}
+	scenario.Sleep(absence)
+	x.Node(victim).Start()
+	scenario.Sleep(time.Minute)
+	publish()
+	c = scenario.ExpectResumed(t, x.Node(3))
+	for len(missing) > 0 {
+		delete(missing, strings.TrimSpace(string(c.Take().Payload)))
 	}
 }

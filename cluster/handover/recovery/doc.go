@@ -33,5 +33,8 @@
 // passes these orphans to another one (orphans.go). Messages for a session that had migrated from the removed node go to its owner,
 // which takes those that it has missed (migration.Path.Missed).
 //
+// A session that was released to the removed node counts as one of its sessions (migrator.Migrator.NextOwnerRemoved). The copy of one that
+// was coming from it is deleted: only that node knew whether the copy is current, and several members may have one.
+//
 // Read first: recovery.go.
 package recovery
