@@ -170,18 +170,18 @@ func (b *bridge) isLoopback() bool {
 	return peer != nil && *peer == b.set.brokerID
 }
 
-// loopsWith reports whether b and other both lead back. A tenant's remote broker can claim so, but that claim alone has no effect on
-// other mountpoints.
-func (b *bridge) loopsWith(other *bridge) bool {
-	return b.isLoopback() && other.isLoopback() &&
-		(other.spec.mountpoint() == b.spec.mountpoint() || !other.ofTenant() || other.seenFrom.Load() != nil && other.seenFrom.Load() == other.localAddr.Load())
+// sharesEchoes reports whether b leads back, and may exchange echoes with another bridge. A tenant's remote broker can claim to be
+// this one, and must neither suppress nor guess the messages of other mountpoints that way.
+func (b *bridge) sharesEchoes(other *bridge) bool {
+	seen := b.seenFrom.Load()
+	return b.isLoopback() && (b.spec.mountpoint() == other.spec.mountpoint() || !b.ofTenant() || seen != nil && seen == b.localAddr.Load())
 }
 
-// isLoopClient reports whether b leads back, and a client is the other end of a bridge that does too. Two such
+// isLoopClient reports whether a client is the other end of a bridge that leads back. Two such
 // bridges must not exchange messages.
-func (b *bridge) isLoopClient(client mqtt.SessionKey) bool {
-	return b.isLoopback() && slices.ContainsFunc(*b.set.list.Load(),
-		func(other *bridge) bool { return *other.clientID.Load() == client.ClientID && b.loopsWith(other) })
+func (s *Bridges) isLoopClient(client mqtt.SessionKey) bool {
+	return slices.ContainsFunc(*s.list.Load(),
+		func(b *bridge) bool { return *b.clientID.Load() == client.ClientID && b.isLoopback() })
 }
 
 // recordEcho records a message from a bridge that leads back, which the other such bridges receive
@@ -191,7 +191,7 @@ func (r *relay) recordEcho(name string, payload []byte, now time.Time) {
 		return
 	}
 	for _, other := range *r.b.set.list.Load() {
-		if t, _ := matchIn(other.topics, name); t != nil && other.loopsWith(r.b) && (other != r.b || r.b.echoed(t, r.link.noEcho)) {
+		if t, _ := matchIn(other.topics, name); t != nil && other.sharesEchoes(r.b) && r.b.sharesEchoes(other) && (other != r.b || r.b.echoed(t, r.link.noEcho)) {
 			other.echoes.sent(name, payload, now)
 		}
 	}
@@ -282,5 +282,5 @@ func (b *bridge) wouldLoop(m *mqtt.Message) bool {
 		return false
 	}
 	peer, known := b.peerClient()
-	return known && m.Publisher.ClientID == peer.ClientID || b.isLoopClient(m.Publisher)
+	return known && m.Publisher.ClientID == peer.ClientID || b.isLoopback() && b.set.isLoopClient(m.Publisher)
 }
