@@ -25,14 +25,18 @@ func (*plugin) Commands(host *broker.Host) []admin.Command {
 	}
 	return []admin.Command{
 		{Path: "tenant add", Args: withLimits, Changes: true, Run: x.add,
-			Doc: "Make a mountpoint a tenant, with limits and metrics\n\nLimits that are not given are unlimited. In a cluster the tenant exists on all nodes. From now on, its\nlisteners admit only its own users, unless their auth_plugins lists another login source."},
+			Flags: []admin.Flag{{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "also if a deleted tenant had this name, and may have left data"}},
+			Doc:   "Make a mountpoint a tenant, with limits and metrics\n\nLimits that are not given are unlimited. In a cluster the tenant exists on all nodes. From now on, its\nlisteners admit only its own users, unless their auth_plugins lists another login source."},
 		{Path: "tenant set", Args: withLimits, Changes: true, Run: x.set,
 			Doc: "Change limits of a tenant\n\nOther limits stay as they are. A lower limit disconnects no client and deletes no message."},
 		{Path: "tenant delete", Args: []admin.Arg{which}, Changes: true, Run: x.delete,
-			Flags: []admin.Flag{{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "also if listeners or settings still name the mountpoint"}},
-			Doc:   "Delete the limits and metrics of a tenant\n\nIts clients, sessions, retained messages, users and API keys stay. Its listeners then admit all\nlogin sources, so delete them first."},
+			Flags: []admin.Flag{
+				{Name: "release", Kind: admin.FlagBool, Doc: "make it an ordinary mountpoint, whose listeners admit all login sources"},
+				{Name: "yes", Short: "y", Kind: admin.FlagBool, Doc: "release it even if listeners or settings of this node still name it"}},
+			Doc: "Delete the limits and metrics of a tenant\n\nIts clients, sessions, retained messages, users and API keys stay. So the mountpoint stays\nisolated and its name reserved, unless you use --release, now or later."},
 		{Path: "tenant show", Args: only, Columns: columns, Confine: admin.ConfineArg("mountpoint"), Run: x.show,
-			Doc: "Show the tenants with their limits"},
+			Flags: []admin.Flag{{Name: "deleted", Kind: admin.FlagBool, Doc: "show the deleted tenants instead"}},
+			Doc:   "Show the tenants with their limits"},
 		{Path: "tenant usage", Args: only, Columns: usageColumns, Confine: admin.ConfineArg("mountpoint"), Scope: admin.ScopeAllByDefault, Run: x.usage,
 			Doc: "Show what the tenants use on each node, and how often they have reached a limit"},
 	}
@@ -73,6 +77,10 @@ func (cmds commands) add(ctx context.Context, c *admin.Call) (admin.Result, erro
 		if exists {
 			return fmt.Errorf("the tenant %q exists; tenant set changes its limits", mountpoint)
 		}
+		if _, deleted := tx.Get(deletedPrefix + mountpoint); deleted && !c.Bool("yes", false) {
+			return fmt.Errorf("a deleted tenant had the name %q, and the new one would get the users, keys and data that it has left; "+
+				"choose another name, or use --yes for the same customer", mountpoint)
+		}
 		tx.Put(mountpoint, encode(*l))
 		return nil
 	})
@@ -107,14 +115,18 @@ func (cmds commands) references(mountpoint string) (names []string) {
 }
 
 func (cmds commands) delete(ctx context.Context, c *admin.Call) (admin.Result, error) {
-	left := cmds.references(c.Arg("mountpoint"))
+	left, release := cmds.references(c.Arg("mountpoint")), c.Bool("release", false)
 	return cmds.change(ctx, c, func(tx *shared.Tx, mountpoint string, _ *tenancy.Limits, exists bool) error {
-		if !exists {
+		switch _, deleted := tx.Get(deletedPrefix + mountpoint); {
+		case !exists && !(deleted && release):
 			return errUnknown(mountpoint)
-		}
-		if len(left) > 0 && !c.Bool("yes", false) {
-			return fmt.Errorf("these would use the mountpoint %q without the limits of a tenant: %s; remove them first, or use --yes",
+		case !release:
+			tx.Put(deletedPrefix+mountpoint, encode(tenancy.NoLimits()))
+		case len(left) > 0 && !c.Bool("yes", false):
+			return fmt.Errorf("these would use the mountpoint %q without the isolation of a tenant: %s; remove them first, or use --yes",
 				mountpoint, strings.Join(left, ", "))
+		default:
+			tx.Delete(deletedPrefix + mountpoint)
 		}
 		tx.Delete(mountpoint)
 		return nil
@@ -124,7 +136,7 @@ func (cmds commands) delete(ctx context.Context, c *admin.Call) (admin.Result, e
 // selected returns the tenant that a call names, "" for all.
 func (cmds commands) selected(c *admin.Call) (string, error) {
 	mountpoint, given := c.Args["mountpoint"]
-	if _, exists := cmds.records.Get(mountpoint); given && !exists {
+	if given && !isTenant(cmds.host, mountpoint) && !c.Bool("deleted", false) {
 		return "", errUnknown(mountpoint)
 	}
 	return mountpoint, nil
@@ -136,9 +148,17 @@ func (cmds commands) show(_ context.Context, c *admin.Call) (admin.Result, error
 		return nil, err
 	}
 	t := admin.Table{Columns: c.Command.Columns}
-	for mountpoint, record := range cmds.records.Scan(only) {
+	prefix := ""
+	if c.Bool("deleted", false) {
+		prefix = deletedPrefix
+	}
+	for key, record := range cmds.records.Scan(prefix + only) {
+		mountpoint, deleted := strings.CutPrefix(key, deletedPrefix)
 		if only != "" && mountpoint != only {
 			break
+		}
+		if deleted && (prefix == "" || isTenant(cmds.host, mountpoint)) {
+			continue
 		}
 		l, row := decode(record), []any{mountpoint}
 		for _, limit := range limits {

@@ -21,7 +21,7 @@ type Row struct {
 func usage(host *broker.Host, only string) (rows []Row) {
 	all := host.Tenants().All()
 	for _, mountpoint := range slices.Sorted(maps.Keys(all)) {
-		if only != "" && mountpoint != only {
+		if only != "" && mountpoint != only || !isTenant(host, mountpoint) {
 			continue
 		}
 		a := all[mountpoint]

@@ -1,7 +1,9 @@
 package tenant
 
 import (
+	"cmp"
 	"context"
+	"strings"
 	"sync/atomic"
 
 	"github.com/lunemq/lunemq/broker"
@@ -12,6 +14,16 @@ import (
 
 // collection has the limits of each tenant by mountpoint, see encode.
 const collection = "tenants"
+
+// deletedPrefix and a mountpoint are the key of a record without limits, which applies unless the mountpoint has one of its own.
+// It keeps a deleted tenant isolated, because its data, its tokens and the listeners of other nodes may still exist.
+const deletedPrefix = "\x00"
+
+// isTenant reports whether a mountpoint is a tenant that has not been deleted.
+func isTenant(host *broker.Host, mountpoint string) bool {
+	_, exists := host.Shared(collection).Get(mountpoint)
+	return exists
+}
 
 // Plugin returns the plugin tenant.
 func Plugin() broker.Plugin { return new(plugin) }
@@ -24,14 +36,17 @@ type plugin struct {
 func (*plugin) Name() string { return "tenant" }
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
+	records := map[string]*tenancy.Limits{} // by key
 	host.Shared(collection).Watch(ctx, func(e shared.Event) {
 		update := map[string]*tenancy.Limits{}
 		for c := range e.Changes {
-			update[c.Key] = nil
-			if !c.Deleted {
-				limits := decode(c.New)
-				update[c.Key] = &limits
+			if c.Deleted {
+				delete(records, c.Key)
+			} else {
+				records[c.Key] = new(decode(c.New))
 			}
+			mountpoint := strings.TrimPrefix(c.Key, deletedPrefix)
+			update[mountpoint] = cmp.Or(records[mountpoint], records[deletedPrefix+mountpoint])
 		}
 		host.Tenants().Update(update)
 	})

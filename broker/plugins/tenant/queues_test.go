@@ -225,7 +225,7 @@ func testRetainedWaitForMemory(t *testing.T, who string, qos mqtt.QoS, size, per
 		const limit, messages, subscribers = 4 << 20, 200, 20
 		b := withMemory(t, limit)
 		if who == "user" {
-			says(t, b, "tenant delete mountpoint=acme --yes", "Done")
+			says(t, b, "tenant delete mountpoint=acme --release --yes", "Done")
 		}
 		p, _ := b.Connect(clean("p"))
 		for i := range messages {

@@ -108,9 +108,33 @@ func TestConnections(t *testing.T) {
 		b.Connect(clean("third"))
 		expectMetric(t, b, "tenant_connections", 2)
 		expectMetric(t, b, "tenant_connections_refused", 1)
-		says(t, b, "tenant delete mountpoint=acme", "listener.tcp.default; remove them first")
-		says(t, b, "tenant delete mountpoint=acme --yes", "Done")
+		says(t, b, "tenant delete mountpoint=acme", "Done")
 		b.Connect(clean("fourth"))
+	})
+}
+
+// TestDelete: what a deleted tenant has left neither escapes its fair shares, nor passes to a new tenant by mistake.
+func TestDelete(t *testing.T) {
+	simulate(t, "max_connections=7", func(t *testing.T, b *brokertest.Broker) {
+		isolated := func(want bool) {
+			t.Helper()
+			synctest.Wait()
+			if got := b.Tenants.Of("acme") != nil; got != want {
+				t.Errorf("isolated = %v, want %v", got, want)
+			}
+		}
+		says(t, b, "tenant delete mountpoint=acme", "Done")
+		isolated(true)
+		for _, command := range []string{"show", "usage", "delete", "set max_connections=1"} {
+			says(t, b, "tenant "+command+" mountpoint=acme", "is not a tenant")
+		}
+		says(t, b, "tenant show --deleted", "acme")
+		says(t, b, "tenant add mountpoint=acme", "choose another name")
+		says(t, b, "tenant add mountpoint=acme --yes", "Done")
+		says(t, b, "tenant delete mountpoint=acme", "Done")
+		says(t, b, "tenant delete mountpoint=acme --release", "listener.tcp.default; remove them first")
+		says(t, b, "tenant delete mountpoint=acme --release --yes", "Done")
+		isolated(false)
 	})
 }
 

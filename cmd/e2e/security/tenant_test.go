@@ -141,6 +141,6 @@ func TestTenant_NameFromProxy(t *testing.T) {
 func TestTenant_DeleteWithProvider(t *testing.T) {
 	r := e2etest.ServeWithACL(t, "topic #\n", "plugins.jwt=on", "jwt.a.secret="+strings.Repeat("s", 32), "jwt.a.mountpoint=acme")
 	r.Says("tenant add mountpoint=acme", "Done")
-	r.Says("tenant delete mountpoint=acme", "jwt.a; remove them first")
+	r.Says("tenant delete mountpoint=acme --release", "jwt.a; remove them first")
 	r.Says("tenant show", "acme")
 }
