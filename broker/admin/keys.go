@@ -371,6 +371,9 @@ func (k *Keys) Check(now time.Time, key, scope string) (mountpoint string, err e
 
 func (e *Key) expired(now time.Time) bool { return !e.Expires.IsZero() && !now.Before(e.Expires) }
 
+// Has reports whether an API key exists, even if it has expired. It does not block.
+func (k *Keys) Has(key string) bool { return len(decodeKeys(k.records.Scan(hashKey(key)+"/"))) > 0 }
+
 // Label returns what logs show instead of a key: Key.Label if it exists, and otherwise KeyID. It does not block.
 func (k *Keys) Label(key string) string {
 	if list := decodeKeys(k.records.Scan(hashKey(key) + "/")); len(list) > 0 {

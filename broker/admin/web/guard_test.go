@@ -161,7 +161,6 @@ func TestLimit_GeneratedKeys(t *testing.T) {
 			h.ServeHTTP(w, r)
 			return w.Code, time.Since(began) > 0
 		}
-		try(1, generated)
 		for port := 2; port < 40; port++ { // the guesser has a key, and suspends the passes of its connections
 			try(port, "good")
 			try(port, fmt.Sprint("wrong", port))

@@ -17,6 +17,7 @@ import (
 // the scope at that time, and the mountpoint to which it is bound, if any. It is called concurrently, for each request and each part of a stream, and
 // must not block for long.
 type KeyChecker interface {
+	Has(key string) bool
 	Check(now time.Time, key, scope string) (mountpoint string, err error)
 	// Label returns what the audit log shows instead of a key.
 	Label(key string) string
@@ -249,7 +250,7 @@ func (o Options) authorized(r *http.Request, module string) (known *http.Request
 	if key == "" || o.Keys == nil {
 		return nil, 0
 	}
-	attempt, inTime := o.Limit.awaitTurn(r, key)
+	attempt, inTime := o.Limit.awaitTurn(r, key, o.Keys)
 	if !inTime {
 		return nil, maxKeyWait
 	}

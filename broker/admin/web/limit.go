@@ -60,18 +60,14 @@ func (l *Limiter) request(now time.Time, from requester) (wait time.Duration) {
 // name and the connection as the client identifier. A connection that has already presented the key
 // skips the wait.
 //
-// A generated key skips it on all connections from an address where it was accepted. Other keys must not: a guesser at that
-// address would know that a key is wrong as soon as the answer is late.
-func (l *Limiter) awaitTurn(r *http.Request, key string) (*backoff.Attempt, bool) {
-	if l == nil || l.PerSecond() == 0 {
+// An existing generated key always skips it. Other keys must not: a guesser would know that a key is wrong as soon as the answer is late.
+func (l *Limiter) awaitTurn(r *http.Request, key string, keys KeyChecker) (*backoff.Attempt, bool) {
+	if l == nil || l.PerSecond() == 0 || admin.LooksGenerated(key) && keys.Has(key) {
 		return nil, true
 	}
 	l.once.Do(func() { l.keys.MaxPasses = maxGood })
 	from, began := address(r), time.Now()
 	login := backoff.Login{From: from, ClientID: r.RemoteAddr, Username: from.String(), Password: key}
-	if admin.LooksGenerated(key) {
-		login.ClientID, login.Username = key, "" // as another user, or wrong keys could suspend its pass
-	}
 	a := l.keys.Begin(began, login)
 	return a, a.Wait(func() bool { return r.Context().Err() != nil || time.Since(began) > maxKeyWait })
 }
