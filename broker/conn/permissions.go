@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -151,7 +152,12 @@ func (c *Conn) reauthorize(backoff *retry.Backoff) {
 		if admitted && !backoff.Failing() {
 			c.log(slog.LevelWarn, "messages are held back: no ACL permits a subscription any more, and a plugin that might has failed or is off")
 		}
+		ref := weak.Make(c) // the ledger does not count a connection that has ended
 		time.AfterFunc(backoff.Next(time.Second, maxReauthorizeDelay), func() {
+			c := ref.Value()
+			if c == nil {
+				return
+			}
 			cl := c.lock()
 			defer c.unlock(cl)
 			if !c.ended {

@@ -236,7 +236,7 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 		s.inject(time.Now(), info, &m, w, &b)
 	}
 	if opened {
-		return s.queueWill(key, &m, publish)
+		return s.queueWill(key, info, &m, publish)
 	}
 	return func() {
 		if f := func() { publish(func(error) {}) }; !s.Gate.before(f) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
@@ -44,9 +45,12 @@ const (
 	goroutineBytes   = 4 << 10
 )
 
-// queueWill makes such a will the WaitingWill of its client. After start, it calls publish in the tenant's turn.
-func (s *Server) queueWill(key mqtt.SessionKey, m *mqtt.Message, publish func(committed func(error))) (start func()) {
+// queueWill makes such a will the WaitingWill of its client. After start, it calls publish in the tenant's turn. info may be nil.
+func (s *Server) queueWill(key mqtt.SessionKey, info *hook.Client, m *mqtt.Message, publish func(committed func(error))) (start func()) {
 	a, size, done := s.Tenants.Of(m.Mountpoint), int64(m.Size()+waitingWillBytes), make(chan struct{})
+	if info != nil {
+		size += int64(info.Grants().Bytes() + info.CertBytes())
+	}
 	earlier, _ := s.waitingWills.Swap(key, done)
 	if earlier != nil {
 		size += goroutineBytes

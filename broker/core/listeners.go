@@ -238,7 +238,7 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 		peer := &hook.Client{Peer: p.Remote, Username: p.Identity, HasUser: p.Identity != "", Proven: p.Identity != "",
 			Key: mqtt.SessionKey{ClientID: p.ClientID}, Listener: settings.At(p.Local, p.Cert, p.Unbound)}
 		if p.Cert != nil && len(ls.server.Tenants.All()) > 0 {
-			peer.Listener.CertBytes = listener.CertificateBytes(p.Cert)
+			peer.Listener.CertBytes = p.CertBytes()
 		}
 		since := p.Since
 		ls.engine.Add(nc, func(ec engine.Conn) engine.Handler { return conn.New(ls.server, settings, ec, peer, since) })

@@ -30,7 +30,11 @@ func (b *Broker) reauthorize(ctx context.Context, username string, key mqtt.Sess
 	if c == nil {
 		return 0, false, nil
 	}
-	defer b.reauthorizationTurn(key)()
+	endTurn, err := b.reauthorizationTurn(ctx, key)
+	if err != nil {
+		return 0, true, err
+	}
+	defer endTurn()
 	info, ok := c.Info(true)
 	if !ok {
 		return 0, false, nil
@@ -48,7 +52,15 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (decide
 	if c == nil {
 		return true
 	}
-	defer b.reauthorizationTurn(client.Key)()
+	waiting := context.Background()
+	if onlyLapsed { // the next connection checks again
+		waiting = client.WaitContext(waiting)
+	}
+	endTurn, err := b.reauthorizationTurn(waiting, client.Key)
+	if err != nil {
+		return false
+	}
+	defer endTurn()
 	info, ok := c.Info(true)
 	if !ok || onlyLapsed && info.Client != client {
 		return true
@@ -74,14 +86,19 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (decide
 	return decided && err == nil
 }
 
-// reauthorizationTurn waits until few sessions of the client's tenant are being reauthorized. The caller calls end afterwards.
-func (b *Broker) reauthorizationTurn(key mqtt.SessionKey) (end func()) {
+// reauthorizationTurn waits until few sessions of the client's tenant are being reauthorized. The caller calls end afterwards, unless
+// it gets the error of ctx.
+func (b *Broker) reauthorizationTurn(ctx context.Context, key mqtt.SessionKey) (end func(), err error) {
 	a := b.Tenants.Of(key.Mountpoint)
 	if a == nil {
-		return func() {}
+		return func() {}, nil
 	}
-	a.Reauthorizing.Lock()
-	return a.Reauthorizing.Unlock
+	select {
+	case a.Reauthorizing <- struct{}{}:
+		return a.Reauthorizing.Unlock, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // authorized yields the subscriptions whose messages a session may have, including ended ones.
@@ -442,6 +459,12 @@ func (b *Broker) grantsChanged(key mqtt.SessionKey) {
 	}
 	b.background.Go(func() {
 		info, ok := c.Info(false)
+		if a := b.Tenants.Of(key.Mountpoint); a != nil { // the hooks may be slow, and further AUTH packets must not pile up
+			const goroutineBytes = 8 << 10
+			bytes := int64(goroutineBytes + info.Grants.Bytes() + info.Client.CertBytes())
+			a.Working.Add(bytes)
+			defer a.Working.Add(-bytes)
+		}
 		if ok {
 			b.reauthorizeWill(context.Background(), c, &info, allPermissions{})
 		}

@@ -40,6 +40,14 @@ func (c *Client) Grants() *acl.Grants { return c.grants.Load() }
 // SetGrants is called by the broker. Plugins return Grants in RegisterResult and AuthResult.
 func (c *Client) SetGrants(g *acl.Grants) { c.grants.Store(g) }
 
+// CertBytes returns ListenerInfo.CertBytes, or 0 for nil. Whatever keeps a Client after its connection has ended must charge them.
+func (c *Client) CertBytes() int {
+	if c == nil || c.Listener == nil {
+		return 0
+	}
+	return c.Listener.CertBytes
+}
+
 // Through returns the listener the client came through, a zero one for none.
 func (c *Client) Through() ListenerInfo {
 	if c.Listener == nil {

@@ -136,7 +136,7 @@ func (e *Engine) reserve(ctx context.Context, t *target, v *schema.Values, fill 
 		ctx, cancel = context.WithTimeout(ctx, t.Timeout)
 		defer cancel()
 	}
-	return gate.Enter(ctx, mountpoint, func() int64 { return t.requestBytes(schema.NotificationBytes(fill), v.Message) })
+	return gate.Enter(ctx, mountpoint, func() int64 { return t.requestBytes(schema.ArgumentBytes(fill), v.Message) })
 }
 
 // reportSpan reports a call about a traced message.
@@ -242,7 +242,7 @@ func (h *Hooks) cachedEarly(t *target, v *schema.Values, fill func(*schema.Value
 	if v.Key.Mountpoint == "" && !hasLargeMessage(v) || t.stats.cached.Load() == 0 {
 		return nil
 	}
-	size := schema.NotificationBytes(fill)
+	size := schema.ArgumentBytes(fill)
 	if v.Message != nil {
 		size -= int64(len(v.Message.Payload))
 	}

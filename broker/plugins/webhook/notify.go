@@ -71,8 +71,11 @@ const smallNotification = 16 << 10
 // notificationBytes returns the charge for a notification. That of a large one includes its request.
 func (t *target) notificationBytes(fill func(*schema.Values), m *mqtt.Message) int64 {
 	n := schema.NotificationBytes(fill)
-	if n > smallNotification {
-		return t.requestBytes(n, m)
+	if n <= smallNotification {
+		return n
+	}
+	if arguments := schema.ArgumentBytes(fill); arguments > smallNotification {
+		return n - arguments + t.requestBytes(arguments, m)
 	}
 	return n
 }

@@ -8,6 +8,7 @@ import (
 	"unique"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session"
@@ -58,8 +59,15 @@ type Connection struct {
 // connection waits for it. If that one loses the client while waiting, it is busy itself, and the
 // connection after it waits for both.
 type busy struct {
-	conn  Attachment
-	ready func() // of the next connection; nil = there is none
+	conn   Attachment
+	ready  func()       // of the next connection; nil = there is none
+	memory *ledger.Hold // in pools.sessions; nil outside a tenant
+}
+
+// busyBytes returns about the memory of a busy connection.
+func busyBytes(c *hook.Client) int64 {
+	const connectionBytes = 16 << 10
+	return connectionBytes + int64(c.Grants().Bytes()+c.CertBytes())
 }
 
 // awaitIdle handles a connection that has lost the client. Called with the lock held.
@@ -67,7 +75,12 @@ func (c *Client) awaitIdle(a Attachment) {
 	if a.Idle(func() { c.connectionIdle(a) }) {
 		return
 	}
-	c.ensurePending().busy = append(c.ensurePending().busy, busy{conn: a})
+	b := busy{conn: a}
+	if c.reg.Tenants.Of(c.key.Mountpoint) != nil {
+		b.memory = c.reg.pools.sessions.Hold(c.payer)
+		b.memory.Charge(busyBytes(c.info))
+	}
+	c.ensurePending().busy = append(c.ensurePending().busy, b)
 }
 
 // connectionIdle is called when a busy connection has processed its last packet.
@@ -77,6 +90,7 @@ func (c *Client) connectionIdle(a Attachment) {
 	x := c.ensurePending()
 	if i := slices.IndexFunc(x.busy, func(b busy) bool { return b.conn == a }); i >= 0 {
 		ready = x.busy[i].ready
+		x.busy[i].memory.Close()
 		x.busy = slices.Delete(x.busy, i, i+1)
 	}
 	c.releasePending()

@@ -61,6 +61,9 @@ func (r *Registry) endSession(c *Client, f *followUp, b *store.Batch) {
 		c.endLocked(f, b)
 	}
 	r.forget(c)
+	if c.info.CertBytes()+c.st.Grants.Bytes() > LargeGrants { // they are no longer charged, and waiting tasks may refer to c
+		c.info, c.st.Grants = nil, nil
+	}
 	switch {
 	case r.Coordinator == nil:
 	case f.expected:

@@ -57,7 +57,7 @@ func certBytes(c *hook.Client) int64 {
 	if c == nil || c.Key.Mountpoint == "" {
 		return 0
 	}
-	return int64(c.Through().CertBytes)
+	return int64(c.CertBytes())
 }
 
 // LargeGrants is the acl.Grants.Bytes above which storing a tenant's session waits for the tenant's commits.
@@ -214,6 +214,9 @@ func (r *Registry) mayConnect(n *Connection, c *Client) error {
 	const ordinaryCert = 8 << 10 // a restored session has lost its certificate, and must be able to get it back
 	if strict && exists {
 		more += max(0, certBytes(n.Info)-max(ordinaryCert, certBytes(c.info)))
+	}
+	if exists && c.HasBusy() && len(c.pending.busy) > 1 && r.Tenants.Of(c.key.Mountpoint) != nil { // each takeover adds another one
+		more += busyBytes(n.Info)
 	}
 	if more == 0 {
 		return nil

@@ -63,8 +63,11 @@ func (e *handshake) receivedTLS(n int) error {
 	return e.received(n)
 }
 
-// CertificateBytes returns about the memory of a parsed certificate.
-func CertificateBytes(c *x509.Certificate) int {
+// CertBytes returns about the memory that Cert, which must be set, keeps alive. That includes the rest of its handshake message.
+func (p *Peer) CertBytes() int { return certificateBytes(p.Cert) + cap(p.Cert.Raw) - len(p.Cert.Raw) }
+
+// certificateBytes returns about the memory of a parsed certificate.
+func certificateBytes(c *x509.Certificate) int {
 	return 2*len(c.Raw) + referencedBytes(reflect.ValueOf(c))
 }
 
@@ -76,7 +79,7 @@ func checkChainSize(chain [][]byte) error {
 		if err != nil {
 			return err
 		}
-		size += CertificateBytes(c)
+		size += certificateBytes(c)
 	}
 	if size > maxChain {
 		return fmt.Errorf("the client's %d certificates need %d bytes of memory, and %d are allowed; it should send fewer, or ones with fewer names", len(chain), size, maxChain)

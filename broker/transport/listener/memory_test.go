@@ -3,11 +3,13 @@ package listener
 import (
 	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -194,4 +196,19 @@ func TestTLS_LimitsRecordsWithoutData(t *testing.T) {
 			t.Errorf("above the limit: %v", err)
 		}
 	})
+}
+
+// TestPeer_CertBytes: a certificate shares its memory with the others that the client has sent.
+func TestPeer_CertBytes(t *testing.T) {
+	const padding = 20_000
+	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.TLS.Require = true })
+	other := x.ca.Issue(t, strings.Repeat("x", padding), func(c *x509.Certificate) { c.DNSNames = nil })
+	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+		chain, c := x.ca.Issue(t, "device", nil).TLS(), x.ca.Client()
+		chain.Certificate = append(chain.Certificate, other.TLS().Certificate...)
+		c.Certificates, c.MaxVersion = []tls.Certificate{chain}, version
+		if p := x.admitted(c); p.CertBytes() < padding {
+			t.Errorf("%s: %d bytes", tls.VersionName(version), p.CertBytes())
+		}
+	}
 }

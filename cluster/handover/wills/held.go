@@ -43,7 +43,7 @@ func (pending *due) size() int {
 	if pending.info == nil {
 		return 0
 	}
-	return pending.will.Message.Size() + pending.grantBytes + heldOverhead
+	return pending.will.Message.Size() + pending.clientBytes + heldOverhead
 }
 
 var errTooMany = errors.New("cluster: too many wills are waiting on this node; the client can retry, or connect to another node")

@@ -64,13 +64,13 @@ type due struct {
 	behind bool // this node was halted, or is starting
 
 	// Of a will that is held:
-	record     string
-	grantBytes int // of info
-	memory     *ledger.Hold
-	ticket     *mqtt.Ticket // of the batch that writes the record
-	superseded bool         // guarded by the table's lock
-	released   bool         // likewise
-	once       sync.Once
+	record      string
+	clientBytes int // of info
+	memory      *ledger.Hold
+	ticket      *mqtt.Ticket // of the batch that writes the record
+	superseded  bool         // guarded by the table's lock
+	released    bool         // likewise
+	once        sync.Once
 }
 
 // diskReserve is how many bytes the deliveries of wills may take while the disk is short of space.
@@ -108,7 +108,7 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 	}
 	pending := &due{key: will.Message.Publisher, info: info, will: will, at: time.Now()}
 	if info != nil {
-		pending.key, pending.grantBytes = info.Key, info.Grants().Bytes()
+		pending.key, pending.clientBytes = info.Key, info.Grants().Bytes()+info.CertBytes()
 	}
 	pending.name = format.SessionName(pending.key)
 	w.table.Lock()

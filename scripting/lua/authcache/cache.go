@@ -65,7 +65,7 @@ const ordinaryOwner = 8 << 10
 func (e *entry) size() int64 {
 	n := costEntry + len(e.id.Mountpoint) + len(e.id.ClientID) + len(e.id.Username)
 	if e.owner != nil { // the entry keeps it after a refusal, when nothing else is charged for it
-		n += max(0, int(e.owner.Through().CertBytes)+len(e.owner.Username)-ordinaryOwner)
+		n += max(0, e.owner.CertBytes()+len(e.owner.Username)-ordinaryOwner)
 	}
 	for _, r := range e.rules {
 		n += costRule + 2*len(r.Pattern)
