@@ -246,6 +246,14 @@ func (h *Host) TopicDepth() int { return h.broker.core.Settings().Session.TopicM
 // ExceedsPayload reports whether a payload of n bytes is above max_payload_size.
 func (h *Host) ExceedsPayload(n int) bool { return h.broker.core.Settings().Session.ExceedsPayload(n) }
 
+// TenantMessageSize returns the size of the largest PUBLISH of a tenant in bytes. It is 0 for other mountpoints, and without a memory_limit.
+func (h *Host) TenantMessageSize(mountpoint string) int {
+	if h.Tenants().Of(mountpoint) == nil {
+		return 0
+	}
+	return int(h.broker.core.Server.TenantMessageSize(mountpoint))
+}
+
 // MaxMessageSize returns max_message_size in bytes, 0 for no limit.
 func (h *Host) MaxMessageSize() int { return int(h.broker.core.Settings().Session.MaxMessageSize) }
 

@@ -139,7 +139,7 @@ func (in *reader) take(now time.Time, p []byte, last *inbound) (n int, stopped b
 		if err != nil {
 			in.conn.countDecodeError(err)
 			in.conn.countFailed(typ)
-			in.conn.fail(now, limitedBy(in.conn.srv.limitName(key, in.dec.MaxSize), err))
+			in.conn.fail(now, limitedBy(in.conn.limitName(key, in.dec.MaxSize), err))
 			break
 		}
 		if k == 0 {
@@ -234,6 +234,7 @@ func (in *reader) startWork(cost int64) {
 		in.conn.srv.tasks.Go(in.runTasks)
 		return
 	}
+	cost += int64(in.conn.info.CertBytes()) // the worker may outlast the connection
 	a.Working.Add(cost)
 	in.conn.srv.tasks.Go(func() {
 		defer a.Working.Add(-cost)

@@ -286,12 +286,16 @@ func (in *reader) releaseAfterCommit() {
 
 // limitName returns the setting to name in the error about a packet above most bytes. key is that of
 // session.Machine.PacketLimit.
-func (s *Server) limitName(key string, most int) string {
+func (e *endpoint) limitName(key string, most int) string {
+	s := e.srv
 	if int64(most) == s.Pressure.Packets().Publish {
 		return fmt.Sprintf("%s, lowered to 1/%d of memory_limit; raise memory_limit to accept larger packets", key, s.Pressure.PublishShare())
 	}
 	if int64(most) == s.Pressure.Packets().Tenant && len(s.Tenants.All()) > 0 {
 		return fmt.Sprintf("%s, in a tenant at most 1/%d of memory_limit", key, pressure.TenantPacketShare)
+	}
+	if e.account() != nil && int64(most) == s.TenantMessageSize(e.info.Key.Mountpoint) {
+		return fmt.Sprintf("%s, lowered for a tenant with more than %d sinks, bridges, streams and work queues; raise memory_limit", key, fullSizeSpools)
 	}
 	return key
 }

@@ -59,13 +59,27 @@ func (c *Conn) sessionExpiry(asked time.Duration) time.Duration {
 	return c.account().Expiry(asked)
 }
 
-// limitMessageSize applies pressure.PacketLimits.Tenant to the parameters of an authenticated client.
+// fullSizeSpools is the number of spools that a tenant can have without a lower limit for its messages.
+const fullSizeSpools = 4
+
+// TenantMessageSize returns the largest message of a tenant in bytes, or 0 without a memory_limit. Each of its spools stores a copy in the same commit, and reads
+// one back.
+func (s *Server) TenantMessageSize(mountpoint string) int64 {
+	l := s.Pressure.Packets()
+	if spools := int64(s.Router.RecorderCount(mountpoint)); spools > fullSizeSpools {
+		return min(l.Tenant, l.Publish) * fullSizeSpools / spools
+	}
+	return l.Tenant
+}
+
+// limitMessageSize applies TenantMessageSize to the parameters of an authenticated client.
 func (e *endpoint) limitMessageSize(p *session.Params) {
 	if e.account() == nil || e.listener.InProcess {
 		return
 	}
-	if l := e.srv.Pressure.Packets(); l.Tenant < l.Publish && (p.MaxMessageSize == 0 || l.Tenant < int64(p.MaxMessageSize)) {
-		p.MaxMessageSize = int(l.Tenant)
+	most := e.srv.TenantMessageSize(e.info.Key.Mountpoint)
+	if most < e.srv.Pressure.Packets().Publish && (p.MaxMessageSize == 0 || most < int64(p.MaxMessageSize)) {
+		p.MaxMessageSize = int(most)
 	}
 }
 

@@ -140,7 +140,7 @@ func (l *Log) partition(id uint64) (*Partition, error) {
 	maxBytes := l.maxBytes
 	l.mu.Unlock()
 	p.spool.configure(maxBytes, 0, true)
-	l.set.ledger.CountOnDiskFor(l.mountpoint, p.spool.pool)
+	p.spool.setMountpoint(l.mountpoint)
 	return p, nil
 }
 
@@ -168,7 +168,7 @@ func (l *Log) configure(maxBytes int64) {
 	l.mu.Unlock()
 	for _, p := range l.Partitions() {
 		p.spool.configure(maxBytes, 0, true)
-		l.set.ledger.CountOnDiskFor(l.mountpoint, p.spool.pool)
+		p.spool.setMountpoint(l.mountpoint)
 	}
 }
 

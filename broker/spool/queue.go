@@ -1,6 +1,7 @@
 package spool
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -105,6 +106,8 @@ type queue struct {
 
 	pool  *ledger.Pool // the bytes of the entries by owner, including uncommitted ones
 	limit atomic.Int64 // of pool
+
+	mountpoint atomic.Pointer[string] // of all entries; nil = unknown, or several
 
 	lastError admin.LastError // see Consumer.Fail
 
@@ -231,10 +234,28 @@ func (q *queue) scan(after uint64, f func(Entry) bool) error {
 	return nil
 }
 
+// tenantScans is the number of calls of scanInTurn that a tenant has at a time. Each holds a block of every level of the store.
+const tenantScans = 2
+
+// scanInTurn is scan for an f that neither blocks nor scans.
+func (q *queue) scanInTurn(after uint64, f func(Entry) bool) error {
+	if mountpoint, isTenant := q.mountpoint.Load(), q.set.ledger.IsTenant; mountpoint != nil && isTenant != nil && isTenant(*mountpoint) {
+		release, _ := q.set.scans.Take(context.Background(), *mountpoint, tenantScans) // it fails only with its context
+		defer release()
+	}
+	return q.scan(after, f)
+}
+
+// setMountpoint says whose entries the queue has.
+func (q *queue) setMountpoint(mountpoint string) {
+	q.mountpoint.Store(&mountpoint)
+	q.set.ledger.CountOnDiskFor(mountpoint, q.pool)
+}
+
 // page returns the entries with numbers above after and up to through: at most limit, and no more once they have
 // maxBytes.
 func (q *queue) page(after, through uint64, limit, maxBytes int) (list []Entry, err error) {
-	err = q.scan(after, func(e Entry) bool {
+	err = q.scanInTurn(after, func(e Entry) bool {
 		if e.Number > through {
 			return false
 		}

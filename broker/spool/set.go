@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
@@ -45,6 +46,7 @@ type Set struct {
 	changed func()
 	sealed  atomic.Bool
 	closed  atomic.Bool
+	scans   fair.Slots // see queue.scanInTurn
 
 	moving sync.Mutex // held while entries are taken from or given to another node
 
@@ -193,7 +195,7 @@ func (s *Set) Configure(c *Config) (*Spool, error) {
 	x.note.Store(&note)
 	for _, part := range []*Spool{x, x.dead} {
 		part.fair.Store(c.Fair)
-		s.ledger.CountOnDiskFor(c.Mountpoint, part.pool)
+		part.setMountpoint(c.Mountpoint)
 	}
 	x.configure(cmp.Or(c.MaxBytes, DefaultMaxBytes), c.MaxEntries, c.DropOldest)
 	return x, nil

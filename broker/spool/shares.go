@@ -153,7 +153,7 @@ func (s *Spool) thin(owner mqtt.Principal, bytes int64) (int, error) {
 	s.mu.Unlock()
 	var list []mark
 	var b store.Batch
-	err := s.scan(from, func(e Entry) bool {
+	err := s.scanInTurn(from, func(e Entry) bool {
 		switch {
 		case e.Number > through:
 			return false

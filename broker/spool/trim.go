@@ -92,7 +92,7 @@ func (s *Spool) walk(f func(mark) bool) error {
 	if after >= newest {
 		return nil
 	}
-	return s.scan(after, func(e Entry) bool { return e.Number <= newest && f(e.mark()) })
+	return s.scanInTurn(after, func(e Entry) bool { return e.Number <= newest && f(e.mark()) })
 }
 
 // deleteFirst adds the deletion of the entries up to a number, whose marks are list, to b.
@@ -143,7 +143,7 @@ func (s *Spool) findOldest() error {
 	if from >= to {
 		return nil
 	}
-	return s.scan(from, func(e Entry) bool {
+	return s.scanInTurn(from, func(e Entry) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.stats.Oldest, s.shares.oldestOwned = e.Time(), e.Message.StoresOwner()

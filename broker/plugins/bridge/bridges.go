@@ -267,9 +267,9 @@ func (b *bridge) spools() []spool.Config {
 		}
 	}
 	// The initial messages are in the store already, so a limit would only lose them.
-	list := []spool.Config{{Name: b.service() + initialSuffix, MaxBytes: spool.Unlimited}, main}
+	list := []spool.Config{{Name: b.service() + initialSuffix, Mountpoint: main.Mountpoint, MaxBytes: spool.Unlimited}, main}
 	if b.hasIncoming() {
-		list = append(list, spool.Config{Name: b.service() + incomingSuffix, MaxBytes: main.MaxBytes, DropOldest: main.DropOldest})
+		list = append(list, spool.Config{Name: b.service() + incomingSuffix, Mountpoint: main.Mountpoint, MaxBytes: main.MaxBytes, DropOldest: main.DropOldest})
 	}
 	return list
 }

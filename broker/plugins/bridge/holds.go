@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"encoding/binary"
 	"hash/fnv"
 	"slices"
@@ -13,12 +14,13 @@ import (
 // their positions are in memory. The first message of a topic is retried with a back-off. Once it is accepted the others
 // follow, at first one at a time, so that a further refusal does not change their order. The zero value is ready.
 type holds struct {
-	byTopic map[topicKey]*hold
-	ready   []*hold // those that take looks at
-	waiting int     // sum of len(hold.waiting)
-	taken   int     // sum of hold.taken
-	changed bool    // a topic was added or removed
-	loading bool    // the spool may have unread messages of restored topics
+	maxBytes int // of the positions; 0 = maxHeldMessages applies
+	byTopic  map[topicKey]*hold
+	ready    []*hold // those that take looks at
+	waiting  int     // sum of len(hold.waiting)
+	taken    int     // sum of hold.taken
+	changed  bool    // a topic was added or removed
+	loading  bool    // the spool may have unread messages of restored topics
 
 	scanned time.Time
 	passed  int // messages since then
@@ -67,7 +69,9 @@ const (
 )
 
 // full reports whether no more messages should be added. Then all topics wait.
-func (s *holds) full() bool { return len(s.byTopic) >= maxHeldTopics || s.waiting >= maxHeldMessages }
+func (s *holds) full() bool {
+	return len(s.byTopic) >= maxHeldTopics || s.waiting >= cmp.Or(s.maxBytes/8, maxHeldMessages)
+}
 
 // find returns the hold of a topic, or nil.
 func (s *holds) find(topic string) *hold {

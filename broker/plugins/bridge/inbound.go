@@ -135,5 +135,8 @@ func (r *relay) undeliverable(received, local *packet.Publish) string {
 	case r.b.set.host.ExceedsPayload(len(local.Payload)):
 		return "it exceeds max_payload_size"
 	}
+	if most := r.b.set.host.TenantMessageSize(r.b.spec.mountpoint()); most > 0 && received.Size(r.remote.dec.Version) > most {
+		return "it is larger than a tenant's message may be with this memory_limit"
+	}
 	return ""
 }

@@ -45,7 +45,7 @@ func newInbox(r *runner) *inbox {
 			r.set.log.Warn("bridge is waiting for the store", "bridge", r.spec.Name, "task", "publishing the incoming messages that are set aside", "err", err)
 		}
 	}})
-	return &inbox{r: r, spool: s, consumer: c, unread: map[topicKey]*unreadTopic{}}
+	return &inbox{r: r, spool: s, consumer: c, unread: map[topicKey]*unreadTopic{}, holds: holds{maxBytes: r.holdsBytes()}}
 }
 
 // Name implements broker.Fallback.

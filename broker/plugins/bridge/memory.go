@@ -33,12 +33,20 @@ func (b *bridge) pageBytes() int {
 	return int(min(max(p.Capacity()/memoryShare, minPageBytes), maxBytes))
 }
 
+// holdsBytes returns the memory for each of the bridge's holds. It is 0 outside a tenant, where fixed limits apply.
+func (b *bridge) holdsBytes() int {
+	if !b.ofTenant() {
+		return 0
+	}
+	return b.pageBytes()
+}
+
 // reserve sets limit to what the ledger has room for. The caller reads entries, and then calls charge.
 func (o *outbox) reserve() {
 	if o.memory == nil {
 		o.memory = o.b.pool().Hold(ledger.Mountpoint(o.b.spec.mountpoint()))
 	}
-	o.limit = o.b.pageBytes()
+	o.limit, o.holds.maxBytes = o.b.pageBytes(), o.b.holdsBytes()
 	if more := int64(copies*o.limit) - o.memory.Size(); more > 0 && o.memory.Reserve(more) != nil {
 		o.limit = minPageBytes
 	}

@@ -33,3 +33,16 @@ func TestWire_SkipsOversizedPublish(t *testing.T) {
 		}
 	}
 }
+
+// TestWire_LargeAcknowledgement: only a PUBLISH may have the size of maxPacket.
+func TestWire_LargeAcknowledgement(t *testing.T) {
+	here, there := net.Pipe()
+	defer here.Close()
+	ack := packet.Puback{Ack: packet.Ack{PacketID: 1, UserProperties: make([]mqtt.UserProperty, 20_000)}}
+	go func() { _, _ = there.Write(ack.Append(nil, mqtt.V5)) }()
+	w := newWire(here, mqtt.V5)
+	w.maxPacket = 2 << 20
+	if _, err := w.next(); err == nil {
+		t.Error("it was decoded")
+	}
+}

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -106,6 +107,7 @@ func (q *rejectQueue) take() (b rejectBatch) {
 // run commits batches until the queue is closed and empty. fail ends the connection.
 func (q *rejectQueue) run(fail func(error)) {
 	for b := q.take(); len(b.entries) > 0; b = q.take() {
+		_ = q.r.set.host.Tenants().Of(q.r.spec.mountpoint()).AwaitCommits(context.Background()) // only the context could fail
 		err := q.r.inbox.spool.Reject(b.entries)
 		for i, e := range b.entries {
 			if err == nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/client"
@@ -60,4 +61,19 @@ func TestTenant_RemoteClaimsLoopback(t *testing.T) {
 	sub := subscriber(b, "copy/t")
 	sub.Publish(message)
 	sub.Take()
+}
+
+// TestTenant_LargeIncomingMessage: a bridge does not let a tenant publish more than its clients may.
+func TestTenant_LargeIncomingMessage(t *testing.T) {
+	far := brokertest.Start(t, brokertest.Options{})
+	b, p := start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 64<<20), Set: []string{"listener.tcp.default.mountpoint=acme"}},
+		far.Addr, "topic.1=* in 1", "mountpoint=acme")
+	p.wait("up", isUp)
+	sub, pub := subscriber(b, "t/#"), subscriber(far, "x")
+	b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+	pub.Publish(packet.Publish{Topic: "t/large", QoS: 1, Payload: make([]byte, 300<<10)})
+	pub.Publish(packet.Publish{Topic: "t/small", QoS: 1, Payload: make([]byte, 200<<10)})
+	if got := sub.Take().Topic; got != "t/small" {
+		t.Errorf("got %s", got)
+	}
 }

@@ -74,7 +74,7 @@ func (i *instant) since() time.Duration {
 // next returns the next packet. It is valid until the next call.
 func (w *wire) next() (packet.Packet, error) {
 	for w.skipped, w.invalid = false, nil; ; {
-		if head := w.in[w.decoded:w.filled]; w.maxPacket > 0 && len(head) >= maxHeader && packet.Length(head) > w.maxPacket {
+		if head := w.in[w.decoded:w.filled]; w.maxPacket > 0 && len(head) >= maxHeader && packet.Length(head) > w.maxSize(head[0]) {
 			return w.skip(head)
 		}
 		p, n, err := w.decode(w.in[w.decoded:w.filled])
@@ -93,7 +93,9 @@ func (w *wire) next() (packet.Packet, error) {
 		w.decoded = 0
 		switch {
 		case w.filled == len(w.in):
-			w.in = append(w.in, make([]byte, len(w.in))...)
+			larger := make([]byte, min(2*len(w.in), max(packet.Length(w.in), maxKeptBuffer)))
+			copy(larger, w.in)
+			w.in = larger
 		case w.filled == 0 && len(w.in) > maxKeptBuffer:
 			w.in = make([]byte, maxKeptBuffer)
 			w.dec.Release()
@@ -104,6 +106,14 @@ func (w *wire) next() (packet.Packet, error) {
 		w.filled += n
 		w.lastRead.set()
 	}
+}
+
+// maxSize returns maxPacket for the packet with this first byte. The properties of an acknowledgement need six times their size.
+func (w *wire) maxSize(first byte) int {
+	if packet.Type(first>>4) == packet.TypePublish {
+		return w.maxPacket
+	}
+	return maxHeader
 }
 
 // decode is Decoder.Decode, but permits any error code in PUBACK and PUBREC. Mosquitto answers a message above its
@@ -163,7 +173,7 @@ func (w *wire) withoutProperties(in []byte) (packet.Packet, int) {
 func (w *wire) skip(head []byte) (packet.Packet, error) {
 	size := packet.Length(head)
 	if typ := packet.Type(head[0] >> 4); typ != packet.TypePublish {
-		return nil, mqtt.Errorf("bridge: receive", mqtt.PacketTooLarge, "%s of %d bytes exceeds max_packet_size", typ, size)
+		return nil, mqtt.Errorf("bridge: receive", mqtt.PacketTooLarge, "%s of %d bytes exceeds the limit of %d", typ, size, maxHeader)
 	}
 	_, k := binary.Uvarint(head[1:])
 	body := head[1+k:]

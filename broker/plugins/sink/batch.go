@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
@@ -77,7 +78,19 @@ func (b *batch) send(ctx context.Context) (err error) {
 		if m := x.entry.Message; m.Trace != nil {
 			s.spans.Add(m, span.Span{Step: span.Queue, Began: x.entry.Time(), Target: s.spoolName()})
 		}
-		if size := s.prepare(ctx, x, limit); size > 0 {
+		size := s.prepare(ctx, x, limit)
+		if i > 0 && !s.rowsFit(hold, size) {
+			*x = item{}
+			b.items, b.full = b.items[:i], true
+			break
+		}
+		for i == 0 && !s.rowsFit(hold, size) && ctx.Err() == nil {
+			*x = item{entry: x.entry} // its rows must not wait in memory
+			for retry.Sleep(ctx, rowsPause) && !s.rowsFit(hold, size) {
+			}
+			size = s.prepare(ctx, x, limit)
+		}
+		if size > 0 {
 			hold.Charge(int64(size))
 			total += size
 		}
@@ -115,8 +128,21 @@ func (b *batch) send(ctx context.Context) (err error) {
 	return err
 }
 
+// rowsPause is the time after which a sink checks again whether its rows fit.
+const rowsPause = 20 * time.Millisecond
+
+// rowsFit reports whether a batch may add bytes of rows to those that it holds. All sinks of a mountpoint other than the default one get
+// the capacity of the pool together. A small batch always fits, and so does the only one.
+func (s *sink) rowsFit(own *ledger.Hold, bytes int) bool {
+	if s.config.Mountpoint == "" || bytes == 0 || own.Size()+int64(bytes) <= largeBatch || s.memory.Capacity() == 0 {
+		return true
+	}
+	used := s.memory.UsedIn(s.config.Mountpoint)
+	return used == own.Size() || used+int64(bytes) <= s.memory.Capacity()
+}
+
 // A tenant's batch that has more than largeBatch bytes as JSON waits for memory. A driver keeps up to requestCopies of it.
-const largeBatch, requestCopies = 4 << 20, 3
+const largeBatch, requestCopies = 256 << 10, 3
 
 // writeInTurn is write once there is memory for the request. size is that of the rows, in bytes.
 func (b *batch) writeInTurn(ctx context.Context, items []*item, size int) error {

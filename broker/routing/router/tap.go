@@ -43,6 +43,7 @@ type tapTable struct {
 	filters      subtrie.Handle[*Tap] // zero = none
 	prefixed     []*Tap
 	interceptors []Interceptor
+	recorders    map[string]int // the number of taps with Filters and To, by mountpoint
 }
 
 // SetTaps replaces all taps and interceptors. Each message passes either the previous ones or these. The filters must be valid.
@@ -51,10 +52,12 @@ func (r *Router) SetTaps(taps []Tap, interceptors ...Interceptor) {
 		r.taps.Store(nil)
 		return
 	}
-	t := &tapTable{interceptors: interceptors}
+	t := &tapTable{interceptors: interceptors, recorders: map[string]int{}}
 	for _, x := range taps {
 		if x.Prefix != "" {
 			t.prefixed = append(t.prefixed, &x)
+		} else if x.To != nil && len(x.Filters) > 0 {
+			t.recorders[x.Mountpoint]++
 		}
 		for _, f := range x.Filters {
 			if subtrie.Of(t.filters) == nil {
@@ -137,6 +140,14 @@ func (r *Router) TapRefuses(m *mqtt.Message, b *Batch) error {
 		}
 	}
 	return nil
+}
+
+// RecorderCount returns the number of recorders that may get a message of a mountpoint.
+func (r *Router) RecorderCount(mountpoint string) int {
+	if t := r.taps.Load(); t != nil {
+		return t.recorders[mountpoint]
+	}
+	return 0
 }
 
 // Recorders returns the names of the recorders that would get m, and whether no subscriber would.

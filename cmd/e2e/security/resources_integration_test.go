@@ -120,6 +120,19 @@ var resources = []resource{
 		_, id := x.connect(packet.Connect{ClientID: longest + "x"})
 		return c.subscribe(longest+"x") != nil && c.publish(longest+"x", nil, true) != nil && will != nil && id != nil
 	}, set: []string{"max_client_id_size=65535"}},
+	{name: "copies in many spools", start: func(*testing.T) (set []string) {
+		for i := range 16 {
+			name := fmt.Sprint([]string{"stream", "queue"}[i%2], ".s", i)
+			set = append(set, name+".topic=t", name+".mountpoint=acme")
+		}
+		return set
+	}, exhaust: func(x *tenant) bool {
+		c := x.client()
+		for range 80 {
+			x.check(c.publish("t", noise[:largePayload], false))
+		}
+		return c.publish("t", make([]byte, 2*largePayload), false) != nil
+	}},
 	{name: "long queues", exhaust: func(x *tenant) bool {
 		var burst []packet.Packet
 		for i := range 5 {
@@ -489,6 +502,26 @@ var floods = []resource{
 			x.check(c.publish("t", payload, false))
 		}
 		return timetest.Until(time.Minute, func() bool { return x.counted("sink_sent") >= 4*20 })
+	}},
+	{name: "rows of many slow sinks", start: func(t *testing.T) (set []string) {
+		endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			time.Sleep(100 * time.Millisecond)
+		}))
+		t.Cleanup(endpoint.Close)
+		for i := range 40 {
+			for _, s := range []string{"url=" + endpoint.URL, "topic=t", "mountpoint=acme", "rows=payload.rows", "field.text=payload.text"} {
+				set = append(set, fmt.Sprintf("sink.s%d.%s", i, s))
+			}
+		}
+		return set
+	}, exhaust: func(x *tenant) bool {
+		c := x.client()
+		payload, _ := json.Marshal(map[string]any{"text": strings.Repeat("x", 20_000), "rows": make([]int, 150)})
+		for range 4 {
+			x.check(c.publish("t", payload, false))
+		}
+		return timetest.Until(2*time.Minute, func() bool { return x.counted("sink_sent") >= 40*4 })
 	}},
 	{name: "bridges to a broker that refuses", start: func(t *testing.T) (set []string) {
 		for i := range 4 {

@@ -133,7 +133,8 @@ func (r *Response) RejectsData() bool {
 // Describe returns the status and the beginning of the body in one line.
 func (x *Client) Describe(r *Response) string {
 	// Secrets are hidden first, so that none is cut in two.
-	body := strings.Join(strings.Fields(strings.ToValidUTF8(x.config.Redact(string(r.Body)), "?")), " ")
+	body := x.config.Redact(string(r.Body))
+	body = strings.Join(strings.Fields(strings.ToValidUTF8(body[:min(len(body), 8<<10)], "?")), " ")
 	return strings.TrimSuffix(fmt.Sprintf("the server answered %d %s: %.300s", r.Status, http.StatusText(r.Status), body), ": ")
 }
 
