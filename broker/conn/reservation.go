@@ -295,7 +295,7 @@ func (e *endpoint) limitName(key string, most int) string {
 		return fmt.Sprintf("%s, in a tenant at most 1/%d of memory_limit", key, pressure.TenantPacketShare)
 	}
 	if e.account() != nil && int64(most) == s.TenantMessageSize(e.info.Key.Mountpoint) {
-		return fmt.Sprintf("%s, lowered for a tenant with more than %d sinks, bridges, streams and work queues; raise memory_limit", key, fullSizeSpools)
+		return fmt.Sprintf("%s, lowered for a tenant with more than %d sinks, bridges, streams and work queues for one topic; raise memory_limit", key, fullSizeSpools)
 	}
 	return key
 }

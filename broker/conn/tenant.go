@@ -59,17 +59,14 @@ func (c *Conn) sessionExpiry(asked time.Duration) time.Duration {
 	return c.account().Expiry(asked)
 }
 
-// fullSizeSpools is the number of spools that a tenant can have without a lower limit for its messages.
+// fullSizeSpools is the number of overlapping spools that a tenant can have without a lower limit for its messages.
 const fullSizeSpools = 4
 
-// TenantMessageSize returns the largest message of a tenant in bytes, or 0 without a memory_limit. Each of its spools stores a copy in the same commit, and reads
-// one back.
+// TenantMessageSize returns the largest message of a tenant in bytes, or 0 without a memory_limit. Each matching spool stores
+// a copy in the same commit.
 func (s *Server) TenantMessageSize(mountpoint string) int64 {
 	l := s.Pressure.Packets()
-	if spools := int64(s.Router.RecorderCount(mountpoint)); spools > fullSizeSpools {
-		return min(l.Tenant, l.Publish) * fullSizeSpools / spools
-	}
-	return l.Tenant
+	return min(l.Tenant, l.Publish) * fullSizeSpools / int64(max(fullSizeSpools, s.Router.MaxRecorders(mountpoint)))
 }
 
 // limitMessageSize applies TenantMessageSize to the parameters of an authenticated client.

@@ -70,8 +70,10 @@ const (
 
 // full reports whether no more messages should be added. Then all topics wait.
 func (s *holds) full() bool {
-	return len(s.byTopic) >= maxHeldTopics || s.waiting >= cmp.Or(s.maxBytes/8, maxHeldMessages)
+	return len(s.byTopic) >= maxHeldTopics || s.waiting >= s.maxWaiting()
 }
+
+func (s *holds) maxWaiting() int { return cmp.Or(s.maxBytes/8, maxHeldMessages) }
 
 // find returns the hold of a topic, or nil.
 func (s *holds) find(topic string) *hold {

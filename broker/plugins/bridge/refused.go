@@ -72,7 +72,7 @@ func (o *outbox) refusedForNow(it *item, a packet.Ack, now time.Time) {
 		o.raiseAlarm(why)
 	}
 	if waited >= patience && (othersPass || len(o.holds.byTopic) == 1 || o.holds.full()) { // no other topic can be tried
-		if awaitsQuota || !othersPass { // the next message gets the same time
+		if awaitsQuota || !othersPass && !o.holds.full() { // the next message gets the same time
 			h.since = time.Time{}
 		}
 		o.reject(it, why)
@@ -83,10 +83,10 @@ func (o *outbox) refusedForNow(it *item, a packet.Ack, now time.Time) {
 	o.setAside(it)
 }
 
-// nearlyFull reports whether a spool has reached three quarters of a limit. A topic that waits for long would then block all others.
+// nearlyFull reports whether a spool, or the holds, have reached three quarters of a limit. A topic that waits for long would then block all others.
 func (o *outbox) nearlyFull(src *source) bool {
 	x, most := src.Spool().Stats(), int64(o.b.spec.Buffered)
-	return x.MaxBytes > 0 && x.Bytes >= x.MaxBytes/4*3 || most > 0 && x.Entries >= most/4*3
+	return x.MaxBytes > 0 && x.Bytes >= x.MaxBytes/4*3 || most > 0 && x.Entries >= most/4*3 || o.holds.waiting >= o.holds.maxWaiting()/4*3
 }
 
 // noteSetAside counts a refusal after which a topic waits, and logs one each minute.

@@ -84,11 +84,13 @@ func (b *batch) send(ctx context.Context) (err error) {
 			b.items, b.full = b.items[:i], true
 			break
 		}
-		for i == 0 && !s.rowsFit(hold, size) && ctx.Err() == nil {
+		if i == 0 && !s.rowsFit(hold, size) {
 			*x = item{entry: x.entry} // its rows must not wait in memory
 			for retry.Sleep(ctx, rowsPause) && !s.rowsFit(hold, size) {
 			}
+			hold.Charge(int64(size)) // so that no other sink takes the room meanwhile
 			size = s.prepare(ctx, x, limit)
+			hold.Release(hold.Size())
 		}
 		if size > 0 {
 			hold.Charge(int64(size))

@@ -43,7 +43,7 @@ type tapTable struct {
 	filters      subtrie.Handle[*Tap] // zero = none
 	prefixed     []*Tap
 	interceptors []Interceptor
-	recorders    map[string]int // the number of taps with Filters and To, by mountpoint
+	recorders    map[string]int // MaxRecorders, by mountpoint
 }
 
 // SetTaps replaces all taps and interceptors. Each message passes either the previous ones or these. The filters must be valid.
@@ -53,11 +53,13 @@ func (r *Router) SetTaps(taps []Tap, interceptors ...Interceptor) {
 		return
 	}
 	t := &tapTable{interceptors: interceptors, recorders: map[string]int{}}
+	filters := map[string][]string{} // of recorders
 	for _, x := range taps {
 		if x.Prefix != "" {
 			t.prefixed = append(t.prefixed, &x)
 		} else if x.To != nil && len(x.Filters) > 0 {
 			t.recorders[x.Mountpoint]++
+			filters[x.Mountpoint] = append(filters[x.Mountpoint], x.Filters...)
 		}
 		for _, f := range x.Filters {
 			if subtrie.Of(t.filters) == nil {
@@ -66,7 +68,37 @@ func (r *Router) SetTaps(taps []Tap, interceptors ...Interceptor) {
 			subtrie.Of(t.filters).Put(x.Mountpoint, mqtt.Share{Filter: f}, subtrie.Options{}, &x)
 		}
 	}
+	for mountpoint, list := range filters {
+		t.recorders[mountpoint] = min(t.recorders[mountpoint], maxMatches(list))
+	}
 	r.taps.Store(t)
+}
+
+// maxMatches returns an upper bound for the number of filters that match one topic name.
+func maxMatches(filters []string) (n int) {
+	type level struct {
+		last bool
+		name string
+	}
+	rests := map[level][]string{}
+	for _, f := range filters {
+		name, rest, more := strings.Cut(f, "/")
+		rests[level{!more, name}] = append(rests[level{!more, name}], rest)
+	}
+	byName := map[string]int{}
+	for l, list := range rests {
+		if l.last {
+			byName[l.name] += len(list)
+		} else {
+			byName[l.name] += maxMatches(list)
+		}
+	}
+	for name, count := range byName {
+		if name != "+" && name != "#" {
+			n = max(n, count)
+		}
+	}
+	return n + byName["+"] + byName["#"]
 }
 
 // mayMatch is a quick test that is true for each topic name that has a tap or an interceptor.
@@ -142,8 +174,8 @@ func (r *Router) TapRefuses(m *mqtt.Message, b *Batch) error {
 	return nil
 }
 
-// RecorderCount returns the number of recorders that may get a message of a mountpoint.
-func (r *Router) RecorderCount(mountpoint string) int {
+// MaxRecorders returns an upper bound for the number of recorders that get one message of a mountpoint.
+func (r *Router) MaxRecorders(mountpoint string) int {
 	if t := r.taps.Load(); t != nil {
 		return t.recorders[mountpoint]
 	}

@@ -93,7 +93,7 @@ func tenants(t *testing.T, p *process) func(int) {
 		if code := p.attempt(t, login("second", "token", p.servers.token(name))); code != mqtt.QuotaExceeded {
 			t.Fatalf("a connection above the limit of %s got %v", name, code)
 		}
-		p.command(t, "tenant/delete?mountpoint=%s", name)
+		p.command(t, "tenant/delete?mountpoint=%s&--release", name)
 	}
 }
 
