@@ -26,11 +26,12 @@ type frames struct {
 	at        int    // position in mask
 	pending   []byte // payload of a control frame so far, at most 125 bytes
 
-	empty  int32 // frames without data, less those with data, in the second below
-	second int64 // Unix time
+	empty    int32 // frames without data, less those with data, in the second below
+	controls int32 // the same for pings and pongs, which data does not offset
+	second   int64 // Unix time
 }
 
-// maxEmpty limits frames.empty. The limits of a client apply to its MQTT packets, so other frames would cost processor time freely.
+// maxEmpty limits frames.empty and controls together. The limits of a client apply to its MQTT packets, so other frames would cost processor time freely.
 const maxEmpty = 1000
 
 // flooded counts a frame, and reports whether too many carry no data.
@@ -40,10 +41,14 @@ func (f *frames) flooded(h *ws.Header) bool {
 		return false
 	}
 	if now := time.Now().Unix(); now != f.second {
-		f.empty, f.second = 0, now
+		f.empty, f.controls, f.second = 0, 0, now
 	}
-	f.empty++
-	return f.empty > maxEmpty
+	if h.OpCode.IsControl() {
+		f.controls++
+	} else {
+		f.empty++
+	}
+	return f.empty+f.controls > maxEmpty
 }
 
 // closeError is the code and text of the Close frame for a protocol error.

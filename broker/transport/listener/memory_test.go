@@ -134,7 +134,7 @@ func TestFrames_LimitsThoseWithoutData(t *testing.T) {
 		if err := errors.Join(send(ping, maxEmpty), send(ping, maxEmpty), send(message, 3*maxEmpty)); err != nil {
 			t.Error(err)
 		}
-		if send(ping, maxEmpty+1) == nil {
+		if send(ping+"\x82\x81maskx", maxEmpty+1) == nil {
 			t.Error("a flood of pings is accepted")
 		}
 	})

@@ -299,22 +299,21 @@ func TestWebSocket_Deadline(t *testing.T) {
 
 // A client that sends pings without reading the answers does not block the reader.
 func TestWebSocket_PingFlood(t *testing.T) {
-	x := newWebbed(t, func(s *Spec) { s.Buffers = Buffers{Send: 4096} })
-	c, a := x.upgraded()
+	c, near := net.Pipe() // the first answer blocks
+	defer c.Close()
 	ping := masked(frame(ws.OpPing, true, strings.Repeat("p", 125)))
-	ping = append(ping, masked(frame(ws.OpBinary, true, "x"))...) // see maxEmpty
+	ping = append(ping, masked(frame(ws.OpBinary, true, "x"))...)
 	go func() {
-		for range 20000 {
+		for range maxEmpty {
 			if _, err := c.Write(ping); err != nil {
 				return
 			}
 		}
 		_, _ = c.Write(masked(frame(ws.OpBinary, true, "through")))
 	}()
-	if got := make([]byte, 20007); !readFull(t, a.Conn, got, strings.Repeat("x", 20000)+"through") {
+	if got := make([]byte, maxEmpty+7); !readFull(t, newWSConn(near, nil, 1<<10), got, strings.Repeat("x", maxEmpty)+"through") {
 		t.Errorf("got %q", got)
 	}
-	_ = a.Close()
 }
 
 func TestWebSocket_Timeout(t *testing.T) {

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"io"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/gobwas/ws"
+
+	"github.com/lunemq/lunemq/broker/transport/engine"
 )
 
 // wsConn is the byte stream within a WebSocket connection. One goroutine may call Read, Close and
@@ -47,6 +50,9 @@ func (w *wsConn) Read(p []byte) (int, error) {
 	for w.ended == nil && len(p) > 0 {
 		n, err := w.readRaw(p)
 		m, wrong := w.in.decode(p[:n])
+		if n-m > manyHeaders {
+			yieldInTurn()
+		}
 		switch {
 		case wrong != nil:
 			w.ended = wrong
@@ -65,6 +71,19 @@ func (w *wsConn) Read(p []byte) (int, error) {
 	return 0, w.ended
 }
 
+// manyHeaders is the number of bytes of frame headers in one read from which a connection yields. That is about 500 frames.
+const manyHeaders = 3 << 10
+
+var yielding sync.Mutex
+
+// yieldInTurn lets other goroutines run, and admits one caller at a time. So connections that send tiny frames, which they can do
+// without logging in, do not fill the run queue.
+func yieldInTurn() {
+	yielding.Lock()
+	defer yielding.Unlock()
+	runtime.Gosched()
+}
+
 // discard reads until the peer closes, so that the peer receives the Close frame. If a socket is
 // closed with unread input, the system discards what was sent.
 func (w *wsConn) discard() {
@@ -74,9 +93,7 @@ func (w *wsConn) discard() {
 	_ = w.Conn.SetReadDeadline(time.Now().Add(closeTimeout))
 	p := outFrames.Get().(*[]byte)
 	defer outFrames.Put(p)
-	for err := error(nil); err == nil; {
-		_, err = w.Conn.Read((*p)[:cap(*p)])
-	}
+	engine.Discard(w.Conn, (*p)[:cap(*p)])
 }
 
 // readRaw returns the bytes that came with the handshake, then those of the network.

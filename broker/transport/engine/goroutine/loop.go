@@ -196,9 +196,5 @@ func (c *conn) drain() {
 	}
 	p := c.server.pools.get(firstRead)
 	defer c.server.pools.put(p)
-	for {
-		if _, err := c.nc.Read(p[:cap(p)]); err != nil {
-			return
-		}
-	}
+	engine.Discard(c.nc, p[:cap(p)])
 }
