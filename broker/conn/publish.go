@@ -138,7 +138,11 @@ func (in *reader) accept(now time.Time, on executor, pub *publication, input []b
 		if m.Retain && pub.qos == mqtt.AtMostOnce {
 			in.conn.warnUnretained(m)
 		}
-		in.extend(pub, input)
+		each, spools := srv.expansion(m)
+		in.extend(pub, input, each)
+		if each > 0 {
+			in.counts.expanded += min(maxBytes, pub.burst.Count*each+(spools-1)*max(len(pub.burst.Packets), len(m.Payload)+len(m.Properties)))
+		}
 		in.route(now, pub)
 		if !byTopic && in.chain.HasOnPublish() {
 			srv.onPublish(in.chain, &pub.hookArgs)
@@ -190,9 +194,24 @@ func (in *reader) askPlugins(now time.Time, pub *publication) bool {
 // maxAckedBurst is the maximum number of packets in a burst of QoS 1 or 2. Each needs an acknowledgement.
 const maxAckedBurst = 256
 
+// ordinaryNames is the length of a topic name and a client identifier together that needs no attention.
+const ordinaryNames = 256
+
+// expansion returns how many bytes a commit may need for a message apart from its packet, or 0 if that is little, and the number
+// of its copies. The packet has no client identifier, and with a topic alias no topic name. Each spool stores a copy.
+func (s *Server) expansion(m *mqtt.Message) (bytes, copies int) {
+	names := len(m.Topic) + len(m.Publisher.ClientID)
+	copies = max(1, s.Router.MaxRecorders(m.Mountpoint))
+	if names <= ordinaryNames && copies == 1 {
+		return 0, 1
+	}
+	return copies * (names + opBytes), copies
+}
+
 // extend adds the packets to pub.burst that follow it in input and differ only in payload and packet identifier. The
 // decision on the first holds for them, because nothing has looked at its payload: otherwise it would be detached.
-func (in *reader) extend(pub *publication, input []byte) {
+// expansion is that of each message.
+func (in *reader) extend(pub *publication, input []byte, expansion int) {
 	c, burst := in.conn, &pub.burst
 	otherTopic := in.counts.matchedAhead > 0 // of the next packet
 	if pub.detached() || otherTopic || !burst.Continues(input) || c.routesSingly() || in.batch.Admitted() {
@@ -207,6 +226,9 @@ func (in *reader) extend(pub *publication, input []byte) {
 	}
 	if burst.QoS > mqtt.AtMostOnce {
 		limit = min(limit, maxAckedBurst)
+	}
+	if expansion > 0 {
+		limit = min(limit, 1+maxBytes/expansion)
 	}
 	unsampled := 0 // messages before the next one that is traced
 	if t := c.srv.Spans.Tracer(); t != nil {

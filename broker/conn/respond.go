@@ -235,7 +235,7 @@ func (w *weight) tooMuch() bool { return w.answers > maxAnswers || w.bytes > max
 // weigh returns the weight of the present batch.
 func (in *reader) weigh() weight {
 	return weight{answers: int32(len(in.replies) + in.counts.moreReplies),
-		bytes: int32(in.counts.bytesRead + opBytes*len(in.batch.Store.Ops))}
+		bytes: int32(in.counts.bytesRead + in.counts.expanded + opBytes*len(in.batch.Store.Ops))}
 }
 
 // maxDeliveries is the maximum number of deliveries in one batch. They take about 50 ms, during which the
