@@ -113,6 +113,12 @@ func (s *Spool) remove(through uint64, list []mark, b *store.Batch) error {
 	if err := s.commitRemoval(through, list, b); err != nil {
 		return err
 	}
+	s.mu.Lock()
+	known := through == 0 && len(list) == 0 && (s.shares.oldestOwned || !s.fair.Load()) // a checkpoint alone changes nothing
+	s.mu.Unlock()
+	if known {
+		return nil
+	}
 	return s.findOldest()
 }
 

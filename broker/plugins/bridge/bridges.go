@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/shared"
@@ -41,6 +42,7 @@ type Bridges struct {
 	nodes  func() []*broker.Node // that run on this machine
 	timing Timing
 	memory *ledger.Pool // of the bridges of tenants
+	input  fair.Gate    // see relay.reserveInput
 
 	// brokerID identifies this broker, or its cluster, among all brokers with bridges.
 	brokerID    string
@@ -53,7 +55,7 @@ type Bridges struct {
 
 // New returns a set without bridges. They run as services of host, and so end when its plugin stops.
 func New(host *broker.Host, t Timing) *Bridges {
-	s := &Bridges{memory: host.MemoryPool("bridge_messages", memoryShare),
+	s := &Bridges{memory: host.MemoryPool("bridge_messages", memoryShare), input: fair.Gate{Pool: host.TenantPool("bridge_input", 2*memoryShare)},
 		host: host, log: host.Log, alarms: host.Alarms, claims: host.Shared("bridges"), nodes: host.Nodes,
 		timing: t.withDefaults(), brokerID: host.ClusterID()}
 	if s.brokerID == "" {

@@ -191,7 +191,6 @@ func (r *runner) connectLocal(key mqtt.SessionKey, cleanStart bool) (*wire, *pac
 		return nil, nil, err
 	}
 	w := newWire(nc, mqtt.V5)
-	w.maxQueued = min(w.maxQueued, 2*r.pageBytes())
 	ack, err := w.connect(&packet.Connect{Version: mqtt.V5, ClientID: key.ClientID, CleanStart: cleanStart, ReceiveMaximum: maxInFlight,
 		HasSessionExpiry: true, SessionExpiry: neverExpires})
 	if err != nil {

@@ -56,7 +56,7 @@ func (r *relay) publishLocal(p *packet.Publish) error {
 		why = "its topic name is too long with the prefix"
 	case r.remote.skipped:
 		why = "it exceeds max_packet_size, and is too large for a dead letter"
-	case p.QoS == mqtt.AtMostOnce && !r.local.room():
+	case p.QoS == mqtt.AtMostOnce && !r.localRoom():
 		why = "the remote broker sends faster than messages can be routed"
 	case r.b.hasMark(p.Properties) || (t != nil && r.b.echoed(t, r.link.noEcho) || r.b.isLoopback()) &&
 		r.b.echoes.returned(p.Topic, p.Payload, time.Now()):
@@ -73,7 +73,7 @@ func (r *relay) publishLocal(p *packet.Publish) error {
 	if why := r.undeliverable(p, &q); why != "" {
 		return r.rejects.add(&q, why)
 	}
-	if p.QoS > mqtt.AtMostOnce && !r.awaitLocalRoom() {
+	if p.QoS > mqtt.AtMostOnce && !r.awaitLocal(r.localRoom) {
 		return net.ErrClosed
 	}
 	if p.QoS == mqtt.ExactlyOnce && !p.Dup {
@@ -88,9 +88,9 @@ func (r *relay) publishLocal(p *packet.Publish) error {
 	return nil
 }
 
-// awaitLocalRoom leaves the remote broker unread while the local one is far behind. It returns false if the connection ends.
-func (r *relay) awaitLocalRoom() bool {
-	for !r.local.room() {
+// awaitLocal leaves the remote broker unread until the local one is ready. It returns false if the connection ends.
+func (r *relay) awaitLocal(ready func() bool) bool {
+	for !ready() {
 		r.remote.lastRead.set() // the silence is not its fault
 		r.unread.Store(new(time.Now()))
 		select {

@@ -1,12 +1,19 @@
 package bridge
 
-import "github.com/lunemq/lunemq/broker/limits/ledger"
+import (
+	"context"
+	"net"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+)
 
 const (
 	// memoryShare is the divisor of memory_limit for the bridges of all tenants, and the divisor of that for one page.
 	memoryShare = 16
 	// minPageBytes is what a bridge may read even if its tenant has no room.
 	minPageBytes = 256 << 10
+	// minInputBytes is the lower limit of inputBytes.
+	minInputBytes = 32 << 10
 	// copies is how often a message is in memory: as an entry, and in the output of the connection.
 	copies = 2
 )
@@ -39,6 +46,51 @@ func (b *bridge) holdsBytes() int {
 		return 0
 	}
 	return b.pageBytes()
+}
+
+// inputBytes returns how many bytes of incoming messages may wait for the local broker. The bridges of a tenant divide one such amount.
+func (b *bridge) inputBytes() int {
+	if !b.ofTenant() {
+		return maxBytes / 2
+	}
+	bridges := 1
+	for _, other := range *b.set.list.Load() {
+		if other.spec.Name != b.spec.Name && other.spec.mountpoint() == b.spec.mountpoint() && other.hasIncoming() {
+			bridges++
+		}
+	}
+	return max(minInputBytes, min(maxBytes/2, 2*b.pageBytes())/bridges)
+}
+
+// localRoom reports whether another message may be queued for the local broker.
+func (r *relay) localRoom() bool {
+	n := r.local.queued()
+	return n < minInputBytes || n < r.b.inputBytes()
+}
+
+// inputCopies is how often a large incoming message is in memory: as input, with the bridge's mark, and as output or dead letter.
+const inputCopies = 3
+
+// reserveInput is wire.admit. It waits until a tenant has the memory for a packet.
+func (r *relay) reserveInput(size int) error {
+	entered := func() bool {
+		ctx, cancel := context.WithTimeout(context.Background(), 5*retryRoom) // awaitLocal must keep the connection alive
+		defer cancel()
+		r.leaveGate, _ = r.b.set.input.Enter(ctx, r.b.spec.mountpoint(), func() int64 { return inputCopies * int64(size) })
+		return r.leaveGate != nil
+	}
+	if r.b.ofTenant() && !r.awaitLocal(entered) {
+		return net.ErrClosed
+	}
+	return nil
+}
+
+// releaseInput ends the reservation of reserveInput, if there is one.
+func (r *relay) releaseInput() {
+	if r.leaveGate != nil {
+		r.leaveGate()
+		r.leaveGate = nil
+	}
 }
 
 // reserve sets limit to what the ledger has room for. The caller reads entries, and then calls charge.

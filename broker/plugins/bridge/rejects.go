@@ -29,6 +29,7 @@ type rejectQueue struct {
 	changed sync.Cond
 	next    rejectBatch
 	closed  bool
+	storing bool // run has a batch
 }
 
 type rejectBatch struct {
@@ -54,7 +55,7 @@ func (q *rejectQueue) add(p *packet.Publish, why string) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	b := &q.next
-	for len(b.entries) >= maxRejects || b.bytes >= maxRejectBytes {
+	for len(b.entries) >= maxRejects || b.bytes >= min(maxRejectBytes, q.r.inputBytes()) {
 		q.changed.Wait()
 	}
 	b.entries, b.acks, b.bytes = append(b.entries, e), append(b.acks, ack), b.bytes+e.Message.Size()
@@ -84,6 +85,15 @@ func (q *rejectQueue) notStored(e spool.Entry, err error) error {
 	return fmt.Errorf("a message cannot be stored as a dead letter, and will be received again: %w", err)
 }
 
+// awaitStored waits until no message is left in memory.
+func (q *rejectQueue) awaitStored() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for q.storing || len(q.next.entries) > 0 {
+		q.changed.Wait()
+	}
+}
+
 // close follows the last add.
 func (q *rejectQueue) close() {
 	q.mu.Lock()
@@ -96,9 +106,12 @@ func (q *rejectQueue) close() {
 func (q *rejectQueue) take() (b rejectBatch) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.storing = false
+	q.changed.Broadcast()
 	for len(q.next.entries) == 0 && !q.closed {
 		q.changed.Wait()
 	}
+	q.storing = len(q.next.entries) > 0
 	b, q.next = q.next, rejectBatch{}
 	q.changed.Broadcast()
 	return b

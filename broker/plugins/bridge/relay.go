@@ -39,6 +39,8 @@ type relay struct {
 	// unread is when awaitLocalRoom last left acknowledgements of the remote broker unread; nil = never.
 	unread atomic.Pointer[time.Time]
 
+	leaveGate func() // see reserveInput; nil = no reservation. Owned by readRemote.
+
 	mu       sync.Mutex
 	released map[uint16]struct{} // incoming messages whose PUBREL was forwarded
 }
@@ -246,6 +248,8 @@ func (r *relay) ping() error {
 func (r *relay) readRemote() error {
 	if r.rejects != nil {
 		defer r.rejects.close()
+		r.remote.admit = r.reserveInput
+		defer r.releaseInput()
 	}
 	for {
 		p, err := r.remote.next()
@@ -261,6 +265,11 @@ func (r *relay) readRemote() error {
 		if err != nil {
 			r.remote.setReason(err)
 			return fmt.Errorf("bridge: the remote broker: %w", err)
+		}
+		if r.leaveGate != nil {
+			r.rejects.awaitStored()
+			r.awaitLocal(r.local.flushed) // if the connection ends, so does the next read
+			r.releaseInput()
 		}
 	}
 }

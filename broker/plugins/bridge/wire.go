@@ -33,11 +33,14 @@ type wire struct {
 	invalid   error // why the last PUBLISH lacks its properties; nil = it has them
 	proved    bool  // see proveBrokerID
 	hasWill   bool  // the peer must publish the will however the connection ends
+	// admit, if set, is called once before next reads or decodes a packet of more than maxHeader bytes.
+	admit func(size int) error
 
 	mu        sync.Mutex
 	out       []byte // to be written
 	answers   int    // packets in out other than PUBLISH
 	spare     []byte
+	writing   atomic.Bool   // flush has output
 	wake      chan struct{} // out is not empty; capacity 1
 	written   chan struct{} // out was written; capacity 1
 	lastWrite instant
@@ -73,9 +76,16 @@ func (i *instant) since() time.Duration {
 
 // next returns the next packet. It is valid until the next call.
 func (w *wire) next() (packet.Packet, error) {
+	admit := w.admit
 	for w.skipped, w.invalid = false, nil; ; {
 		if head := w.in[w.decoded:w.filled]; w.maxPacket > 0 && len(head) >= maxHeader && packet.Length(head) > w.maxSize(head[0]) {
 			return w.skip(head)
+		}
+		if head := w.in[w.decoded:w.filled]; admit != nil && len(head) >= maxHeader && packet.Length(head) > maxHeader {
+			if err := admit(packet.Length(head)); err != nil {
+				return nil, err
+			}
+			admit = nil
 		}
 		p, n, err := w.decode(w.in[w.decoded:w.filled])
 		if err != nil {
@@ -215,11 +225,17 @@ func signal(c chan struct{}) {
 }
 
 // room reports whether another message may be queued.
-func (w *wire) room() bool {
+func (w *wire) room() bool { return w.queued() < w.maxQueued }
+
+// queued returns the bytes of output that flush has yet to take.
+func (w *wire) queued() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.out) < w.maxQueued
+	return len(w.out)
 }
+
+// flushed reports whether all output has been written.
+func (w *wire) flushed() bool { return w.queued() == 0 && !w.writing.Load() }
 
 // maxAnswers is more acknowledgements than can be pending in both directions, if the remote broker waits for them before it uses a
 // packet identifier again.
@@ -250,6 +266,7 @@ func (w *wire) write(stop <-chan struct{}) error {
 }
 
 func (w *wire) flush() error {
+	w.writing.Store(true)
 	w.mu.Lock()
 	p := w.out
 	w.out, w.spare, w.answers = w.spare[:0], nil, 0
@@ -265,8 +282,9 @@ func (w *wire) flush() error {
 			}
 			w.lastWrite.set()
 		}
-		signal(w.written)
+		defer signal(w.written)
 	}
+	w.writing.Store(false)
 	if cap(p) <= maxKeptBuffer {
 		w.mu.Lock()
 		w.spare = p[:0]

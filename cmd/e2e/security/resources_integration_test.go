@@ -120,13 +120,13 @@ var resources = []resource{
 		_, id := x.connect(packet.Connect{ClientID: longest + "x"})
 		return c.subscribe(longest+"x") != nil && c.publish(longest+"x", nil, true) != nil && will != nil && id != nil
 	}, set: []string{"max_client_id_size=65535"}},
-	{name: "copies in many spools", start: func(*testing.T) (set []string) {
-		for i := range 16 {
-			name := fmt.Sprint([]string{"stream", "queue"}[i%2], ".s", i)
-			set = append(set, name+".topic=t", name+".mountpoint=acme")
-		}
-		return set
-	}, exhaust: func(x *tenant) bool {
+	{name: "long topics behind an alias", set: append(manySpools(2), "topic_alias_max_client=1"), exhaust: func(x *tenant) bool {
+		c, short := x.client(), &packet.Publish{HasTopicAlias: true, TopicAlias: 1}
+		x.check(c.Send(&packet.Publish{Topic: "t/" + strings.Repeat("x", 60_000), HasTopicAlias: true, TopicAlias: 1}))
+		x.check(c.Send(slices.Repeat([]packet.Packet{short}, 2000)...))
+		return c.publish("t", nil, false) == nil
+	}},
+	{name: "copies in many spools", set: manySpools(16), exhaust: func(x *tenant) bool {
 		c := x.client()
 		for range 80 {
 			x.check(c.publish("t", noise[:largePayload], false))
@@ -426,6 +426,28 @@ func deadSink(filter string) []string {
 
 // refusingBroker returns the address of a broker for one bridge. It leaves the first message unacknowledged, and refuses the others with a long reason.
 func refusingBroker(t *testing.T) string {
+	first, reason := true, strings.Repeat("r", 65_000)
+	return remoteBroker(t, func(c *client.Conn, p *packet.Publish) error {
+		if first {
+			first = false
+			return nil
+		}
+		return c.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID, Code: mqtt.NotAuthorized, ReasonString: reason}})
+	})
+}
+
+// floodingBroker returns the address of a broker that answers a message with n others.
+func floodingBroker(t *testing.T, p *packet.Publish, n int) string {
+	return remoteBroker(t, func(c *client.Conn, _ *packet.Publish) (err error) {
+		for i := 0; i < n && err == nil; i++ {
+			err = c.Send(p)
+		}
+		return err
+	})
+}
+
+// remoteBroker returns the address of a broker for one connection of a bridge, which passes the messages to handle.
+func remoteBroker(t *testing.T, handle func(*client.Conn, *packet.Publish) error) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -437,9 +459,9 @@ func refusingBroker(t *testing.T) string {
 			return
 		}
 		defer nc.Close()
-		c, reason := client.New(nc, mqtt.V5), strings.Repeat("r", 65_000)
+		c := client.New(nc, mqtt.V5)
 		c.Timeout = time.Minute
-		for first := true; err == nil; {
+		for err == nil {
 			var p packet.Packet
 			switch p, err = c.Receive(); p := p.(type) {
 			case *packet.Connect:
@@ -447,14 +469,20 @@ func refusingBroker(t *testing.T) string {
 			case *packet.Subscribe:
 				err = c.Send(&packet.Suback{PacketID: p.PacketID, Codes: make([]mqtt.ReasonCode, len(p.Topics))})
 			case *packet.Publish:
-				if !first {
-					err = c.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID, Code: mqtt.NotAuthorized, ReasonString: reason}})
-				}
-				first = false
+				err = handle(c, p)
 			}
 		}
 	}()
 	return l.Addr().String()
+}
+
+// manySpools returns the settings of n streams and work queues of acme for the topics t/#.
+func manySpools(n int) (set []string) {
+	for i := range n {
+		name := fmt.Sprint([]string{"stream", "queue"}[i%2], ".s", i)
+		set = append(set, name+".topic=t/#", name+".mountpoint=acme")
+	}
+	return set
 }
 
 // floods need thousands of connections or much time.
@@ -523,6 +551,27 @@ var floods = []resource{
 		}
 		return timetest.Until(2*time.Minute, func() bool { return x.counted("sink_sent") >= 40*4 })
 	}},
+	{name: "tiny messages for many spools", set: manySpools(128), exhaust: func(x *tenant) bool {
+		c := x.client()
+		x.check(c.Send(slices.Repeat([]packet.Packet{&packet.Publish{Topic: "t"}}, 12_000)...))
+		return c.publish("t", nil, false) == nil
+	}},
+	{name: "input of many bridges", start: func(t *testing.T) (set []string) {
+		for i := range 48 {
+			flood := &packet.Publish{Topic: "t", QoS: 1, PacketID: 1, Payload: make([]byte, []int{50_000, 900_000, 2_000_000}[i%3])}
+			remote := floodingBroker(t, flood, 20<<20/len(flood.Payload))
+			for _, s := range []string{"=" + remote, ".mountpoint=acme", ".mqtt_version=5", ".topic.1=t in 1", fmt.Sprintf(".topic.2=start/%d out 0", i)} {
+				set = append(set, fmt.Sprint("bridge.tcp.b", i, s))
+			}
+		}
+		return set
+	}, exhaust: func(x *tenant) bool {
+		c := x.client()
+		for i := range 48 {
+			x.check(c.publish(fmt.Sprint("start/", i), nil, false))
+		}
+		return timetest.Until(time.Minute, func() bool { return x.counted("bytes_received") > 600<<20 })
+	}, set: []string{"plugins.bridge=on"}},
 	{name: "bridges to a broker that refuses", start: func(t *testing.T) (set []string) {
 		for i := range 4 {
 			for _, s := range []string{"=" + refusingBroker(t), ".mountpoint=acme", ".mqtt_version=5", fmt.Sprintf(".topic.1=t/%d out 1", i/2)} {
