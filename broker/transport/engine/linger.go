@@ -2,6 +2,7 @@ package engine
 
 import (
 	"io"
+	"math"
 	"net"
 	"sync/atomic"
 )
@@ -28,24 +29,28 @@ func Lingers(nc any) bool {
 	}
 }
 
-// decodedReads is the number of reads for which Discard looks for the end of TLS or of a WebSocket.
-const decodedReads = 16
+// Limits of Discard.
+const (
+	decodedReads = 16 // for so many reads it looks for the end of TLS or of a WebSocket
+	rawReads     = 64 // a peer that needs more after those is flooding
+	maxFloods    = 16 // it gives up on further ones
+)
 
-// floods is the number of calls of Discard that have got beyond decodedReads. Above maxFloods they give up.
+// floods is the number of calls of Discard whose peers are flooding.
 var floods atomic.Int64
 
-const maxFloods = 16
-
-// Discard reads from nc into p until that fails. If the peer keeps sending, it shuts down the output of the connection that nc wraps, and
-// reads there, unless many peers do so: no tenant is charged for this time.
+// Discard reads from nc into p until that fails. No tenant is charged for this time. So if the peer keeps sending, Discard shuts down
+// the output of the connection that nc wraps, and reads there without decoding.
 func Discard(nc io.Reader, p []byte) {
-	for range decodedReads {
-		if _, err := nc.Read(p); err != nil {
-			return
+	read := func(times int) bool {
+		for range times {
+			if _, err := nc.Read(p); err != nil {
+				return false
+			}
 		}
+		return true
 	}
-	defer floods.Add(-1)
-	if floods.Add(1) > maxFloods {
+	if !read(decodedReads) {
 		return
 	}
 	for {
@@ -58,7 +63,11 @@ func Discard(nc io.Reader, p []byte) {
 	if half, ok := nc.(interface{ CloseWrite() error }); ok {
 		_ = half.CloseWrite()
 	}
-	for err := error(nil); err == nil; {
-		_, err = nc.Read(p)
+	if !read(rawReads) {
+		return
+	}
+	defer floods.Add(-1)
+	if floods.Add(1) <= maxFloods {
+		read(math.MaxInt)
 	}
 }
