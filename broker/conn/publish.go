@@ -138,7 +138,7 @@ func (in *reader) accept(now time.Time, on executor, pub *publication, input []b
 		if m.Retain && pub.qos == mqtt.AtMostOnce {
 			in.conn.warnUnretained(m)
 		}
-		each, spools := srv.expansion(m)
+		each, spools := in.expansion(m)
 		in.extend(pub, input, each)
 		if each > 0 {
 			in.counts.expanded += min(maxBytes, pub.burst.Count*each+(spools-1)*max(len(pub.burst.Packets), len(m.Payload)+len(m.Properties)))
@@ -199,9 +199,9 @@ const ordinaryNames = 256
 
 // expansion returns how many bytes a commit may need for a message apart from its packet, or 0 if that is little, and the number
 // of its copies. The packet has no client identifier, and with a topic alias no topic name. Each spool stores a copy.
-func (s *Server) expansion(m *mqtt.Message) (bytes, copies int) {
+func (in *reader) expansion(m *mqtt.Message) (bytes, copies int) {
 	names := len(m.Topic) + len(m.Publisher.ClientID)
-	copies = max(1, s.Router.MaxRecorders(m.Mountpoint))
+	copies = in.conn.srv.Router.Copies(m, &in.batch)
 	if names <= ordinaryNames && copies == 1 {
 		return 0, 1
 	}

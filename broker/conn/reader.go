@@ -54,7 +54,7 @@ type reader struct {
 // batchCounts are the counters that start from zero with each batch.
 type batchCounts struct {
 	bytesRead    int // of its packets
-	expanded     int // bytes that its messages may need in addition, see Server.expansion
+	expanded     int // bytes that its messages may need in addition, see reader.expansion
 	moreReplies  int // responses beyond the first of each reply
 	acknowledged int // PUBLISH packets that are accepted with a response
 	matchedAhead int // further packets that matchAhead has covered

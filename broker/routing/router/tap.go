@@ -182,6 +182,21 @@ func (r *Router) MaxRecorders(mountpoint string) int {
 	return 0
 }
 
+// Copies returns the number of recorders that would get m, but at least 1.
+func (r *Router) Copies(m *mqtt.Message, b *Batch) (n int) {
+	t := r.taps.Load()
+	if t == nil || t.recorders[m.Mountpoint] <= 1 {
+		return 1
+	}
+	list, _ := t.match(m, b)
+	for _, x := range list {
+		if x.Subscriber.To != nil {
+			n++
+		}
+	}
+	return max(1, n)
+}
+
 // Recorders returns the names of the recorders that would get m, and whether no subscriber would.
 func (r *Router) Recorders(m *mqtt.Message) (names []string, diverted bool) {
 	t := r.taps.Load()
