@@ -62,15 +62,20 @@ func (r *relay) publishLocal(p *packet.Publish) error {
 		r.b.echoes.returned(p.Topic, p.Payload, time.Now()):
 		r.b.history.looped.Add(1)
 		r.acks.discarded(p)
+		r.releaseInput()
 		return nil
 	}
 	if why != "" {
 		r.b.drop(p.Topic, why)
 		r.b.status.last.Record("an incoming message was dropped: " + why)
 		r.acks.discarded(p)
+		r.releaseInput()
 		return nil
 	}
 	if why := r.undeliverable(p, &q); why != "" {
+		if !r.awaitLocal(r.rejects.room) {
+			return net.ErrClosed
+		}
 		return r.rejects.add(&q, why)
 	}
 	if p.QoS > mqtt.AtMostOnce && !r.awaitLocal(r.localRoom) {
@@ -95,6 +100,7 @@ func (r *relay) awaitLocal(ready func() bool) bool {
 		r.unread.Store(new(time.Now()))
 		select {
 		case <-r.local.written:
+		case <-r.rejects.progress:
 		case <-time.After(retryRoom):
 		case <-r.stop:
 			return false

@@ -72,7 +72,7 @@ func (o *outbox) refusedForNow(it *item, a packet.Ack, now time.Time) {
 		o.raiseAlarm(why)
 	}
 	if waited >= patience && (othersPass || len(o.holds.byTopic) == 1 || o.holds.full()) { // no other topic can be tried
-		if awaitsQuota || !othersPass && !o.holds.full() { // the next message gets the same time
+		if awaitsQuota || !othersPass { // the next message gets the same time
 			h.since = time.Time{}
 		}
 		o.reject(it, why)

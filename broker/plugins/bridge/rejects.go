@@ -22,8 +22,9 @@ const (
 // rejectQueue stores the incoming messages of a connection that the local broker would refuse as dead letters, and then
 // acknowledges them. The reader of the connection fills one batch while run commits another.
 type rejectQueue struct {
-	r    *runner
-	acks *ackQueue
+	r        *runner
+	acks     *ackQueue
+	progress chan struct{} // room or stored may have changed; capacity 1
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -39,12 +40,12 @@ type rejectBatch struct {
 }
 
 func newRejectQueue(r *runner, acks *ackQueue) *rejectQueue {
-	q := &rejectQueue{r: r, acks: acks}
+	q := &rejectQueue{r: r, acks: acks, progress: make(chan struct{}, 1)}
 	q.changed.L = &q.mu
 	return q
 }
 
-// add queues a message. It waits only while the batch is full. After an error the connection must end.
+// add queues a message for which there is room. After an error the connection must end.
 func (q *rejectQueue) add(p *packet.Publish, why string) error {
 	e := spool.Entry{Message: q.messageOf(p), Reason: why}
 	// A known refusal ends the connection before later messages are published, which each reconnect would repeat.
@@ -55,9 +56,6 @@ func (q *rejectQueue) add(p *packet.Publish, why string) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	b := &q.next
-	for len(b.entries) >= maxRejects || b.bytes >= min(maxRejectBytes, q.r.inputBytes()) {
-		q.changed.Wait()
-	}
 	b.entries, b.acks, b.bytes = append(b.entries, e), append(b.acks, ack), b.bytes+e.Message.Size()
 	q.changed.Broadcast()
 	return nil
@@ -85,13 +83,18 @@ func (q *rejectQueue) notStored(e spool.Entry, err error) error {
 	return fmt.Errorf("a message cannot be stored as a dead letter, and will be received again: %w", err)
 }
 
-// awaitStored waits until no message is left in memory.
-func (q *rejectQueue) awaitStored() {
+// room reports whether another message may be added.
+func (q *rejectQueue) room() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for q.storing || len(q.next.entries) > 0 {
-		q.changed.Wait()
-	}
+	return len(q.next.entries) < maxRejects && q.next.bytes < min(maxRejectBytes, q.r.inputBytes())
+}
+
+// stored reports whether no message is left in memory.
+func (q *rejectQueue) stored() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return !q.storing && len(q.next.entries) == 0
 }
 
 // close follows the last add.
@@ -107,13 +110,13 @@ func (q *rejectQueue) take() (b rejectBatch) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.storing = false
-	q.changed.Broadcast()
+	signal(q.progress)
+	defer signal(q.progress)
 	for len(q.next.entries) == 0 && !q.closed {
 		q.changed.Wait()
 	}
 	q.storing = len(q.next.entries) > 0
 	b, q.next = q.next, rejectBatch{}
-	q.changed.Broadcast()
 	return b
 }
 

@@ -267,8 +267,7 @@ func (r *relay) readRemote() error {
 			return fmt.Errorf("bridge: the remote broker: %w", err)
 		}
 		if r.leaveGate != nil {
-			r.rejects.awaitStored()
-			r.awaitLocal(r.local.flushed) // if the connection ends, so does the next read
+			r.awaitLocal(func() bool { return r.local.flushed() && r.rejects.stored() }) // if the connection ends, so does the next read
 			r.releaseInput()
 		}
 	}

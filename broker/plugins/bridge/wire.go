@@ -266,9 +266,9 @@ func (w *wire) write(stop <-chan struct{}) error {
 }
 
 func (w *wire) flush() error {
-	w.writing.Store(true)
 	w.mu.Lock()
 	p := w.out
+	w.writing.Store(len(p) > 0)
 	w.out, w.spare, w.answers = w.spare[:0], nil, 0
 	w.mu.Unlock()
 	if len(p) > 0 {
