@@ -18,17 +18,17 @@ import (
 	"github.com/lunemq/lunemq/cluster/handover/migration"
 )
 
-// pauseAtLeave is a log handler that blocks the step migration.Leave until it is closed.
-type pauseAtLeave chan struct{}
+// onStep is a log handler that is called before each step of a migration.
+type onStep func(migration.Action)
 
-func (pauseAtLeave) Enabled(context.Context, slog.Level) bool { return true }
-func (p pauseAtLeave) WithAttrs([]slog.Attr) slog.Handler     { return p }
-func (p pauseAtLeave) WithGroup(string) slog.Handler          { return p }
+func (onStep) Enabled(context.Context, slog.Level) bool { return true }
+func (f onStep) WithAttrs([]slog.Attr) slog.Handler     { return f }
+func (f onStep) WithGroup(string) slog.Handler          { return f }
 
-func (p pauseAtLeave) Handle(_ context.Context, r slog.Record) error {
+func (f onStep) Handle(_ context.Context, r slog.Record) error {
 	for a := range r.Attrs {
-		if a.Key == "step" && a.Value.Any() == migration.Leave {
-			<-p
+		if step, ok := a.Value.Any().(migration.Action); ok {
+			f(step)
 		}
 	}
 	return nil
@@ -42,8 +42,13 @@ func TestLeave_NextOwnerRemoved(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var x *clustertest.Nodes
 				var deleted, stalled atomic.Bool
-				pause := make(pauseAtLeave)
-				x = clustertest.Open(t, 3, clustertest.Options{Log: slog.New(pause), Disk: func(b *store.Batch) {
+				pause := make(chan struct{})
+				log := slog.New(onStep(func(step migration.Action) {
+					if step == migration.Leave {
+						<-pause
+					}
+				}))
+				x = clustertest.Open(t, 3, clustertest.Options{Log: log, Disk: func(b *store.Batch) {
 					if tc.crash && deleted.Load() && !stalled.Swap(true) {
 						x.Node(1).Stall()
 					}
@@ -86,6 +91,9 @@ func TestLeave_NextOwnerRemoved(t *testing.T) {
 
 // TestLeave_RemovedAtAnyMoment: either node dies at some point of a migration, is removed, and rejoins at once or later. The session
 // keeps the messages from before the migration, and those that were published while the node was down.
+//
+// The guarantees (exception 9) exclude an old owner that has released the session, and dies before it has sent that decision: a
+// node that rejoins discards its handoff queues. The client may then get a new session, and nothing may stay behind.
 func TestLeave_RemovedAtAnyMoment(t *testing.T) {
 	for _, victim := range []int{1, 2} {
 		for _, absence := range []time.Duration{0, time.Minute} {
@@ -99,7 +107,12 @@ func TestLeave_RemovedAtAnyMoment(t *testing.T) {
 }
 
 func removeDuringMigration(t *testing.T, victim int, at, absence time.Duration) {
-	x := clustertest.Open(t, 3, clustertest.Options{Latency: time.Millisecond, Log: slog.New(slog.DiscardHandler)})
+	var unreported atomic.Bool // the session is released, and its new owner does not know
+	x := clustertest.Open(t, 3, clustertest.Options{Latency: time.Millisecond, Log: slog.New(onStep(func(step migration.Action) {
+		if step == migration.Leave || step == migration.Own {
+			unreported.Store(step == migration.Leave)
+		}
+	}))})
 	c, pub := scenario.ConnectPair(x, 1, 3)
 	c.Close()
 	scenario.Quiesce()
@@ -129,7 +142,15 @@ func removeDuringMigration(t *testing.T, victim int, at, absence time.Duration) 
 	x.Node(victim).Start()
 	scenario.Sleep(time.Minute)
 	publish()
-	c = scenario.ExpectResumed(t, x.Node(3))
+	excepted := victim == 1 && unreported.Load()
+	c, ack := x.Node(3).Connect(scenario.Persistent("c"))
+	if !ack.SessionPresent {
+		if !excepted {
+			t.Fatal("the session was not found")
+		}
+		scenario.ExpectAtRest(t, x, 3)
+		return
+	}
 	for len(missing) > 0 {
 		delete(missing, strings.TrimSpace(string(c.Take().Payload)))
 	}
