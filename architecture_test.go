@@ -25,7 +25,7 @@ const module = "github.com/lunemq/lunemq/"
 // layers lists all packages from the bottom up. A package imports only packages of earlier layers. A trailing /*
 // stands for the packages in that directory which are not listed themselves.
 var layers = [][]string{
-	{"broker/beat", "broker/limits/quota", "broker/limits/shrink", "broker/retry", "broker/tasks", "conf/filestamp", "conf/filewatch"},
+	{"broker/beat", "broker/limits/quota", "broker/limits/shrink", "broker/limits/timeslice", "broker/retry", "broker/tasks", "conf/filestamp", "conf/filewatch"},
 	{"broker/admin/progress", "broker/limits/backoff", "broker/limits/portguard", "broker/limits/tenancy", "broker/mqtt",
 		"broker/mqtt/acl", "broker/mqtt/jsonpath", "broker/mqtt/sparkplug", "broker/shared", "broker/transport/engine", "broker/transport/origin", "broker/transport/socket", "cluster/membership",
 		"cluster/transport/wire", "cmd/internal/kubernetes", "cmd/internal/version", "conf/atomicfile", "conf/mosquitto",

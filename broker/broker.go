@@ -57,7 +57,8 @@ type Broker struct {
 
 	starting sync.Mutex // held during Start, so that Close waits for it
 
-	settings *settings.Manager
+	settings   *settings.Manager
+	timeSlices sync.Map // *timeslice.Group by mountpoint
 
 	// These fields are set by Start.
 	log        *logging.Log

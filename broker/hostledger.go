@@ -9,6 +9,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
+	"github.com/lunemq/lunemq/broker/limits/timeslice"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -72,4 +73,14 @@ func (h *Host) Tenants() *tenancy.Accounts { return h.broker.core.Tenants }
 // TenantUsage returns what a mountpoint other than the default one holds on this machine.
 func (h *Host) TenantUsage(mountpoint string) core.TenantUsage {
 	return h.broker.core.TenantUsage(mountpoint)
+}
+
+// TimeSlice returns the group for the connections to servers that a tenant may control. The mountpoint must be from the
+// configuration, and need not be a tenant yet. The default mountpoint gets nil, which limits nothing.
+func (h *Host) TimeSlice(mountpoint string) *timeslice.Group {
+	if mountpoint == "" {
+		return nil
+	}
+	g, _ := h.broker.timeSlices.LoadOrStore(mountpoint, new(timeslice.Group))
+	return g.(*timeslice.Group)
 }

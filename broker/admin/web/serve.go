@@ -27,7 +27,7 @@ const (
 	idleTimeout     = time.Minute
 	shutdownTimeout = 5 * time.Second
 	maxHeaderBytes  = 16 << 10
-	maxHeaderNames  = 200 // each takes far more memory than its bytes on the wire
+	maxHeaderFields = 200 // each takes far more memory than its bytes on the wire
 )
 
 // serving is the context key, in requests, for the context of Serve.
@@ -97,6 +97,9 @@ func Serve(ctx context.Context, ln net.Listener, h http.Handler, logger *slog.Lo
 		if state == http.StateActive || state == http.StateIdle {
 			portguard.Of(c).Release()
 		}
+		if state == http.StateIdle { // the next request may be in the buffer already
+			portguard.Of(c).AwaitTurn()
+		}
 	}
 	stopped := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
@@ -114,18 +117,22 @@ func Serve(ctx context.Context, ln net.Listener, h http.Handler, logger *slog.Lo
 	return fmt.Errorf("httpapi: serve %s: %w", ln.Addr(), err)
 }
 
-// limitHeaders refuses a request with more than maxHeaderNames, and closes its connection without waiting for the body.
+// limitHeaders refuses a request with more than maxHeaderFields, and closes its connection without waiting for the body.
 //
 // Spec: RFC 6585 §5.
 func limitHeaders(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if len(r.Header)+len(r.Trailer) <= maxHeaderNames {
+		fields := len(r.Trailer)
+		for _, values := range r.Header {
+			fields += len(values)
+		}
+		if fields <= maxHeaderFields {
 			h.ServeHTTP(w, r)
 			return
 		}
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now()) // otherwise readTimeout applies
 		w.Header().Set("Connection", "close")
-		http.Error(w, fmt.Sprintf("a request may have %d different headers", maxHeaderNames), http.StatusRequestHeaderFieldsTooLarge)
+		http.Error(w, fmt.Sprintf("a request may have %d header fields", maxHeaderFields), http.StatusRequestHeaderFieldsTooLarge)
 	})
 }
 

@@ -269,8 +269,8 @@ func TestServe_ManyHeaders(t *testing.T) {
 		near, far := net.Pipe()
 		ln.conns <- far
 		request, began := "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n", time.Now()
-		for i := range maxHeaderNames {
-			request += fmt.Sprintf("X-%d: v\r\n", i)
+		for i := range maxHeaderFields {
+			request += fmt.Sprintf("X-%d: v\r\n", i/2)
 		}
 		fmt.Fprint(near, request, "\r\n")
 		if answer, _ := io.ReadAll(near); !strings.HasPrefix(string(answer), "HTTP/1.1 431") || time.Since(began) > time.Second {

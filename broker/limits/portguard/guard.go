@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/timeslice"
 )
 
 // Limits are the limits of one port, in connections unless stated otherwise.
@@ -81,6 +83,7 @@ type group struct {
 	busiest   netip.Prefix                // see victim
 	addresses []netip.Prefix              // added to Guard.known, the oldest first
 	protected int                         // the owner's protected connections
+	turns     timeslice.Group
 }
 
 // New returns a guard. evicted, which may be nil, is called for each connection that was closed to
@@ -101,7 +104,7 @@ type Entry struct {
 	guard   *Guard
 	conn    net.Conn
 	source  netip.Prefix
-	evicted atomic.Bool
+	evicted chan struct{}                      // closed at the eviction
 	cancel  atomic.Pointer[context.CancelFunc] // see Context
 
 	// Guarded by guard.mu. An entry is evictable (in both lists), protected, or removed (neither).
@@ -116,7 +119,7 @@ type Entry struct {
 // wait for some milliseconds, which slows a flood down. The caller must call Remove when the
 // connection is closed.
 func (g *Guard) Add(c net.Conn) *Entry {
-	e := &Entry{guard: g, conn: c, source: sourceOf(c.RemoteAddr())}
+	e := &Entry{guard: g, conn: c, source: sourceOf(c.RemoteAddr()), evicted: make(chan struct{})}
 	fd := Descriptor(c)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -129,7 +132,7 @@ func (g *Guard) Add(c net.Conn) *Entry {
 			continue
 		}
 		v.remove()
-		v.evicted.Store(true)
+		close(v.evicted)
 		g.mu.Unlock()
 		_ = v.conn.Close()
 		if cancel := v.cancel.Load(); cancel != nil {
@@ -301,7 +304,29 @@ func (e *Entry) Remove() {
 }
 
 // Evicted reports whether the guard has closed the connection to make room for another.
-func (e *Entry) Evicted() bool { return e != nil && e.evicted.Load() }
+func (e *Entry) Evicted() bool {
+	if e == nil {
+		return false
+	}
+	select {
+	case <-e.evicted:
+		return true
+	default:
+		return false
+	}
+}
+
+// AwaitTurn waits for the time slice that the connection shares with those of the same owner, or of all unknown addresses.
+// It returns false if the connection is evicted first.
+func (e *Entry) AwaitTurn() bool {
+	if e == nil {
+		return true
+	}
+	e.guard.mu.Lock()
+	own := e.group
+	e.guard.mu.Unlock()
+	return own.turns.Wait(e.evicted)
+}
 
 // Context returns a child of parent that ends when the connection is evicted, so that the limits also
 // bound the work for connections. Only the result of the last call ends. The parent must be one that cannot be canceled.

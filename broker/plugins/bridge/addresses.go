@@ -49,7 +49,7 @@ func (r *runner) watchFirst(ctx context.Context) (_ context.Context, stop func()
 	var probing sync.WaitGroup
 	probing.Go(func() {
 		for probe := (&bridge{spec: r.spec}); retry.Sleep(ctx, interval); {
-			if w, err := probe.dial(ctx, r.set.host.Dial); err == nil {
+			if w, err := probe.dial(ctx, r.openSocket); err == nil {
 				_ = w.nc.Close()
 				cancel(errFirstIsBack)
 			}

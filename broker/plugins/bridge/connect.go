@@ -2,7 +2,6 @@ package bridge
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -13,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/conf/tlsconfig"
 )
 
 // neverExpires is the session expiry interval of sessions that never expire.
@@ -84,7 +84,7 @@ func (b *bridge) window(ack *packet.Connack) int {
 // this connection.
 func (r *runner) connectRemote(ctx context.Context) (w *wire, ack *packet.Connack, private bool, err error) {
 	for _, as := range r.bridgeFlags() {
-		if w, err = r.dial(ctx, r.set.host.Dial); err != nil {
+		if w, err = r.dial(ctx, r.openSocket); err != nil {
 			return nil, nil, false, err
 		}
 		p := r.connectPacket()
@@ -134,6 +134,15 @@ func (b *bridge) connectPacket() *packet.Connect {
 	return p
 }
 
+// openSocket is Host.Dial for a connection that is read in the time slice of the bridge's mountpoint.
+func (r *runner) openSocket(ctx context.Context, network, address string) (net.Conn, error) {
+	nc, err := r.set.host.Dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return r.set.host.TimeSlice(r.spec.mountpoint()).Conn(nc), nil
+}
+
 // dial opens the network connection to the remote broker.
 func (b *bridge) dial(ctx context.Context, open func(ctx context.Context, network, address string) (net.Conn, error)) (*wire, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
@@ -157,12 +166,9 @@ func (b *bridge) dial(ctx context.Context, open func(ctx context.Context, networ
 			_ = nc.Close()
 			return nil, err
 		}
-		secure := tls.Client(nc, cfg)
-		if err := secure.HandshakeContext(ctx); err != nil {
-			_ = nc.Close()
+		if nc, err = tlsconfig.Handshake(ctx, nc, to.HostPort(), cfg); err != nil {
 			return nil, fmt.Errorf("bridge: TLS: %w%s", withoutSource(err), remedy(err))
 		}
-		nc = secure
 	}
 	if s.WebSocket != "" {
 		framed, err := upgrade(ctx, nc, to, s.WebSocket)

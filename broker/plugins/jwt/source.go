@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -98,8 +99,16 @@ func (s source) newClient() (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	dialTLS := func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return tlsconfig.Handshake(ctx, c, address, security)
+	}
 	return &http.Client{
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: security, MaxResponseHeaderBytes: 64 << 10},
+		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DialTLSContext: dialTLS, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10,
+			TLSClientConfig: tlsconfig.LimitChain(security)}, // for a tunnel through the proxy
 		CheckRedirect: func(next *http.Request, before []*http.Request) error {
 			if len(before) > maxRedirects || before[len(before)-1].URL.Scheme == "https" && next.URL.Scheme != "https" {
 				return errors.New("too many redirects, or one from https to http")

@@ -68,6 +68,7 @@ func (p *plugin) Validate(next *conf.Result) error {
 func (p *plugin) Reload(context.Context) error {
 	var next []*sink
 	for _, c := range conf.Section[Config](p.host.Config()).list() {
+		c.TimeSlice = p.host.TimeSlice(c.Mountpoint)
 		s, err := p.newSink(c)
 		if err != nil {
 			return err

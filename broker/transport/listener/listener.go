@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/portguard"
+	"github.com/lunemq/lunemq/broker/limits/timeslice"
 	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/conf/value"
 )
@@ -133,6 +134,7 @@ type Listener struct {
 	certs  *certLoader      // nil without TLS
 	guard  *portguard.Guard // nil without Spec.Guard
 	live   atomic.Pointer[settings]
+	turns  timeslice.Group // of its WebSockets
 
 	handshakes sync.WaitGroup // one per member of pending
 	control    sync.Mutex     // held during Pause, Resume and Close; taken before mu

@@ -4,10 +4,9 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net/netip"
-	"reflect"
-	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/conf/tlsconfig"
 )
 
 // Memory limits what the unfinished handshakes of a listener hold. Safe for concurrent use; its methods do not block.
@@ -64,11 +63,8 @@ func (e *handshake) receivedTLS(n int) error {
 }
 
 // CertBytes returns about the memory that Cert, which must be set, keeps alive. That includes the rest of its handshake message.
-func (p *Peer) CertBytes() int { return certificateBytes(p.Cert) + cap(p.Cert.Raw) - len(p.Cert.Raw) }
-
-// certificateBytes returns about the memory of a parsed certificate.
-func certificateBytes(c *x509.Certificate) int {
-	return 2*len(c.Raw) + referencedBytes(reflect.ValueOf(c))
+func (p *Peer) CertBytes() int {
+	return tlsconfig.CertificateBytes(p.Cert) + cap(p.Cert.Raw) - len(p.Cert.Raw)
 }
 
 // checkChainSize returns an error if a client's certificates, which its connection keeps, need more than maxChain once they are parsed.
@@ -79,29 +75,10 @@ func checkChainSize(chain [][]byte) error {
 		if err != nil {
 			return err
 		}
-		size += certificateBytes(c)
+		size += tlsconfig.CertificateBytes(c)
 	}
 	if size > maxChain {
 		return fmt.Errorf("the client's %d certificates need %d bytes of memory, and %d are allowed; it should send fewer, or ones with fewer names", len(chain), size, maxChain)
 	}
 	return nil
-}
-
-// referencedBytes returns the memory behind the pointers and slices in a part of a certificate, without texts and bytes of its encoding.
-func referencedBytes(v reflect.Value) (n int) {
-	switch {
-	case v.Type() == reflect.TypeFor[time.Time]():
-	case v.Kind() == reflect.Pointer && !v.IsNil():
-		n = int(v.Type().Elem().Size()) + referencedBytes(v.Elem())
-	case v.Kind() == reflect.Struct:
-		for i := range v.NumField() {
-			n += referencedBytes(v.Field(i))
-		}
-	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() != reflect.Uint8:
-		n = v.Cap() * int(v.Type().Elem().Size())
-		for i := range v.Len() {
-			n += referencedBytes(v.Index(i))
-		}
-	}
-	return n
 }

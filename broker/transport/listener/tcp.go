@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/lunemq/lunemq/broker/limits/portguard"
+	"github.com/lunemq/lunemq/broker/limits/timeslice"
 	"github.com/lunemq/lunemq/conf/value"
 )
 
@@ -104,6 +105,22 @@ func (c *countedConn) Close() error {
 		c.listener.connectionEnded(c.ip)
 	}
 	return err
+}
+
+// smallRead is the input, in bytes, that an ordinary request to a guarded port stays below.
+const smallRead = 1 << 10
+
+// Read implements net.Conn. On a guarded port, much input waits for its turn.
+func (c *countedConn) Read(p []byte) (int, error) {
+	entry := c.entry.Load()
+	if entry == nil {
+		return c.stream.Read(p)
+	}
+	n, err := c.stream.Read(p[:min(len(p), timeslice.MaxRead)])
+	if n >= min(len(p), smallRead) && !entry.AwaitTurn() {
+		return 0, net.ErrClosed
+	}
+	return n, err
 }
 
 // GuardEntry is for portguard.Of.

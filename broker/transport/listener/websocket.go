@@ -110,7 +110,7 @@ func (e *handshake) upgrade(o *WebSocket, timeout time.Duration) error {
 		}
 		return fmt.Errorf("websocket: %w", err)
 	}
-	e.conn = newWSConn(socket.WithRawCalls(e.conn), r.rest, o.MaxFrame)
+	e.conn = newWSConn(socket.WithRawCalls(e.conn), r.rest, o.MaxFrame, &e.listener.turns)
 	return nil
 }
 

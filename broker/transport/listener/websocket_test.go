@@ -311,7 +311,7 @@ func TestWebSocket_PingFlood(t *testing.T) {
 		}
 		_, _ = c.Write(masked(frame(ws.OpBinary, true, "through")))
 	}()
-	if got := make([]byte, maxEmpty+7); !readFull(t, newWSConn(near, nil, 1<<10), got, strings.Repeat("x", maxEmpty)+"through") {
+	if got := make([]byte, maxEmpty+7); !readFull(t, newWSConn(near, nil, 1<<10, nil), got, strings.Repeat("x", maxEmpty)+"through") {
 		t.Errorf("got %q", got)
 	}
 }
@@ -402,7 +402,7 @@ func TestWebSocket_OverTLS(t *testing.T) {
 }
 
 func TestWSConn_WriteAllocs(t *testing.T) {
-	w := newWSConn(discard{}, nil, 100)
+	w := newWSConn(discard{}, nil, 100, nil)
 	p := make([]byte, 1000)
 	_, _ = w.Write(p)
 	if n := testing.AllocsPerRun(1000, func() { _, _ = w.Write(p) }); n > 0 {

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"io"
 	"net"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/gobwas/ws"
 
+	"github.com/lunemq/lunemq/broker/limits/timeslice"
 	"github.com/lunemq/lunemq/broker/transport/engine"
 )
 
@@ -23,8 +23,9 @@ import (
 type wsConn struct {
 	net.Conn
 	in    frames
-	rest  []byte // received with the handshake
-	ended error  // result of Read from now on
+	turns *timeslice.Group // see manyHeaders
+	rest  []byte           // received with the handshake
+	ended error            // result of Read from now on
 
 	closing atomic.Bool // a Close frame was sent, after which nothing may be sent
 
@@ -38,8 +39,8 @@ type wsConn struct {
 const closeTimeout = time.Second
 
 // newWSConn returns the stream within c. rest holds bytes that were read from c before.
-func newWSConn(c net.Conn, rest []byte, maxFrame int64) *wsConn {
-	w := &wsConn{Conn: c, rest: rest}
+func newWSConn(c net.Conn, rest []byte, maxFrame int64, turns *timeslice.Group) *wsConn {
+	w := &wsConn{Conn: c, rest: rest, turns: turns}
 	w.in = frames{max: maxFrame, control: w.control}
 	return w
 }
@@ -51,7 +52,7 @@ func (w *wsConn) Read(p []byte) (int, error) {
 		n, err := w.readRaw(p)
 		m, wrong := w.in.decode(p[:n])
 		if n-m > manyHeaders {
-			yieldInTurn()
+			w.turns.Wait(nil)
 		}
 		switch {
 		case wrong != nil:
@@ -71,18 +72,9 @@ func (w *wsConn) Read(p []byte) (int, error) {
 	return 0, w.ended
 }
 
-// manyHeaders is the number of bytes of frame headers in one read from which a connection yields. That is about 500 frames.
+// manyHeaders is the number of bytes of frame headers in one read from which a connection waits for its turn. That is about
+// 500 frames, which a peer can send without logging in.
 const manyHeaders = 3 << 10
-
-var yielding sync.Mutex
-
-// yieldInTurn lets other goroutines run, and admits one caller at a time. So connections that send tiny frames, which they can do
-// without logging in, do not fill the run queue.
-func yieldInTurn() {
-	yielding.Lock()
-	defer yielding.Unlock()
-	runtime.Gosched()
-}
 
 // discard reads until the peer closes, so that the peer receives the Close frame. If a socket is
 // closed with unread input, the system discards what was sent.

@@ -572,6 +572,27 @@ var floods = []resource{
 		}
 		return timetest.Until(time.Minute, func() bool { return x.counted("bytes_received") > 600<<20 })
 	}, set: []string{"plugins.bridge=on"}},
+	{name: "pings from the brokers of many bridges", start: func(t *testing.T) (set []string) {
+		pings := slices.Repeat(new(packet.Pingresp).Append(nil, mqtt.V5), 200_000)
+		for i := range 300 {
+			remote := remoteBroker(t, func(c *client.Conn, _ *packet.Publish) error {
+				_, _ = c.Write(pings) // Send fails too
+				return c.Send(&packet.Publish{Topic: "done"})
+			})
+			for _, s := range []string{"=" + remote, ".mountpoint=acme", ".mqtt_version=5", ".topic.1=done in 0", fmt.Sprintf(".topic.2=start/%d out 0", i)} {
+				set = append(set, fmt.Sprint("bridge.tcp.b", i, s))
+			}
+		}
+		return set
+	}, exhaust: func(x *tenant) bool {
+		c := x.client()
+		x.check(c.subscribe("done"))
+		for i := range 300 {
+			x.check(c.Send(&packet.Publish{Topic: fmt.Sprint("start/", i)}))
+		}
+		c.Timeout = 2 * time.Minute
+		return !refused(300, func(int) error { _, err := c.Receive(); return err })
+	}, set: []string{"plugins.bridge=on"}},
 	{name: "bridges to a broker that refuses", start: func(t *testing.T) (set []string) {
 		for i := range 4 {
 			for _, s := range []string{"=" + refusingBroker(t), ".mountpoint=acme", ".mqtt_version=5", fmt.Sprintf(".topic.1=t/%d out 1", i/2)} {

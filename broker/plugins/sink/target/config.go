@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/timeslice"
 	"github.com/lunemq/lunemq/conf/tlsconfig"
 	"github.com/lunemq/lunemq/conf/value"
 )
@@ -21,6 +22,8 @@ import (
 type Config struct {
 	Name    string // the NAME of sink.NAME
 	Section string // the first word of the settings, for errors; "" = sink
+	// TimeSlice is that of the connections of Dial, see broker.Host.TimeSlice.
+	TimeSlice *timeslice.Group
 
 	Topics     []string       `key:"topic" doc:"Topic filters, separated by commas. The sink writes each message that matches one of them. Put the value in single quotes if it contains #."`
 	Mountpoint string         `key:"mountpoint" doc:"Mountpoint whose messages the sink writes."`
@@ -168,20 +171,29 @@ func (c *Config) TLSConfig() (*tls.Config, error) {
 }
 
 // Dial connects to HOST:PORT, with TLS if the settings require it. An error is an *Error.
-func (c *Config) Dial(ctx context.Context, address string) (conn net.Conn, err error) {
+func (c *Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	config, err := c.TLSConfig()
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case config != nil:
-		conn, err = (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
-	default:
-		conn, err = new(net.Dialer).DialContext(ctx, "tcp", address)
 	}
+	conn, err := c.DialWith(ctx, address, config)
 	if err != nil {
 		return nil, c.Unreachable(err)
 	}
 	return conn, nil
+}
+
+// DialWith is Dial with a result of TLSConfig. An error is for Unreachable.
+func (c *Config) DialWith(ctx context.Context, address string, config *tls.Config) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	conn = c.TimeSlice.Conn(conn)
+	if config == nil {
+		return conn, nil
+	}
+	return tlsconfig.Handshake(ctx, conn, address, config)
 }
 
 // Unreachable returns the Error for a connection that has failed.

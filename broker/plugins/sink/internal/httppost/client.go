@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -97,7 +98,10 @@ func (x *Client) do(ctx context.Context, method string, to *url.URL, body []byte
 		if err != nil {
 			return nil, err
 		}
-		x.transport = &http.Transport{TLSClientConfig: config, IdleConnTimeout: 30 * time.Second, MaxResponseHeaderBytes: 64 << 10}
+		dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+			return x.config.DialWith(ctx, address, config)
+		}
+		x.transport = &http.Transport{DialContext: dial, DialTLSContext: dial, IdleConnTimeout: 30 * time.Second, MaxResponseHeaderBytes: 64 << 10}
 	}
 	request, err := http.NewRequestWithContext(ctx, method, to.String(), bytes.NewReader(body))
 	if err != nil {
