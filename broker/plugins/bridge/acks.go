@@ -13,7 +13,8 @@ import (
 //
 // Spec: MQTT 5.0 §4.6 [MQTT-4.6.0-2], [MQTT-4.6.0-3].
 type ackQueue struct {
-	send func(packet.Packet) // does not block
+	send    func(packet.Packet) // does not block
+	drained chan struct{}       // signaled when half of tenantAnswers are left; capacity 1
 
 	mu     sync.Mutex
 	unsent []*pendingAck
@@ -74,6 +75,9 @@ func (q *ackQueue) finish(a *pendingAck) {
 
 func (q *ackQueue) finishLocked(a *pendingAck) {
 	for a.ready = true; len(q.unsent) > 0 && q.unsent[0].ready; q.unsent = q.unsent[1:] {
+		if len(q.unsent) == tenantAnswers/2 {
+			signal(q.drained)
+		}
 		first := q.unsent[0]
 		if ack := (packet.Ack{PacketID: first.id, Code: first.code}); first.qos == mqtt.AtLeastOnce {
 			q.send(&packet.Puback{Ack: ack})
@@ -83,9 +87,9 @@ func (q *ackQueue) finishLocked(a *pendingAck) {
 	}
 }
 
-// flooded reports whether more than maxAnswers messages wait for their acknowledgements.
-func (q *ackQueue) flooded() bool {
+// pending returns the number of messages that wait for their acknowledgements.
+func (q *ackQueue) pending() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.unsent) > maxAnswers
+	return len(q.unsent)
 }

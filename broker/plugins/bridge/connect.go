@@ -34,7 +34,8 @@ func (r *runner) relayOnce(ctx context.Context, out *outbox, subs *subscriptions
 	}
 	r.sessionLost = r.sessionLost || r.spec.CleanSession || !ack.SessionPresent && r.spec.Version != int(mqtt.V31)
 	r.resubscribe = r.resubscribe || !ack.SessionPresent
-	x := &relay{b: r.bridge, notify: r.notify, remote: remote, out: out, subs: subs, keepAlive: r.spec.KeepAlive, acks: ackQueue{send: remote.send},
+	x := &relay{b: r.bridge, notify: r.notify, remote: remote, out: out, subs: subs, keepAlive: r.spec.KeepAlive,
+		acks:    ackQueue{send: remote.send, drained: make(chan struct{}, 1)},
 		link:    link{send: remote.send, room: remote.room, limits: limitsOf(ack), window: r.window(ack), noEcho: private},
 		answers: make(chan answer, 3*maxInFlight), stop: make(chan struct{}), released: map[uint16]struct{}{}}
 	if ack.HasServerKeepAlive { // [MQTT-3.1.2-21]

@@ -14,7 +14,7 @@ import (
 // their positions are in memory. The first message of a topic is retried with a back-off. Once it is accepted the others
 // follow, at first one at a time, so that a further refusal does not change their order. The zero value is ready.
 type holds struct {
-	maxBytes int // of the positions; 0 = maxHeldMessages applies
+	maxBytes int // of the positions, and as much for the topics; 0 = only the fixed limits apply
 	byTopic  map[topicKey]*hold
 	ready    []*hold // those that take looks at
 	waiting  int     // sum of len(hold.waiting)
@@ -70,7 +70,12 @@ const (
 
 // full reports whether no more messages should be added. Then all topics wait.
 func (s *holds) full() bool {
-	return len(s.byTopic) >= maxHeldTopics || s.waiting >= s.maxWaiting()
+	return len(s.byTopic) >= s.maxTopics() || s.waiting >= s.maxWaiting()
+}
+
+func (s *holds) maxTopics() int {
+	const topicBytes = 100
+	return min(maxHeldTopics, cmp.Or(s.maxBytes/topicBytes, maxHeldTopics))
 }
 
 func (s *holds) maxWaiting() int { return cmp.Or(s.maxBytes/8, maxHeldMessages) }

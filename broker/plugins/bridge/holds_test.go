@@ -34,3 +34,15 @@ func TestHolds_Outage(t *testing.T) {
 		t.Errorf("%d messages were sent, %d topics wait", got, len(s.byTopic))
 	}
 }
+
+func TestHolds_MaxBytes(t *testing.T) {
+	for topics, want := range map[int]int{1: 1000, 1000: 80} {
+		s := holds{maxBytes: 8000}
+		for i := 1; !s.full(); i++ {
+			s.put(s.ensure(topicKey(1+i%topics)), position(i))
+		}
+		if s.waiting != want {
+			t.Errorf("%d topics: full at %d messages, want %d", topics, s.waiting, want)
+		}
+	}
+}

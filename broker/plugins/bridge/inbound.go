@@ -95,12 +95,17 @@ func (r *relay) publishLocal(p *packet.Publish) error {
 
 // awaitLocal leaves the remote broker unread until the local one is ready. It returns false if the connection ends.
 func (r *relay) awaitLocal(ready func() bool) bool {
+	var written, stored <-chan struct{}
+	if r.local != nil {
+		written, stored = r.local.written, r.rejects.progress
+	}
 	for !ready() {
 		r.remote.lastRead.set() // the silence is not its fault
 		r.unread.Store(new(time.Now()))
 		select {
-		case <-r.local.written:
-		case <-r.rejects.progress:
+		case <-written:
+		case <-stored:
+		case <-r.acks.drained:
 		case <-time.After(retryRoom):
 		case <-r.stop:
 			return false

@@ -51,6 +51,7 @@ type echoes struct {
 const (
 	echoTime  = 30 * time.Second
 	maxEchoes = 100_000 // messages remembered in each half
+	echoStep  = 2 * maxInFlight
 )
 
 var seed = maphash.MakeSeed()
@@ -64,17 +65,19 @@ func hashOf(name string, payload []byte) uint64 {
 	return h.Sum64()
 }
 
-func (e *echoes) rotate(now time.Time) {
-	if now.After(e.rotateAt) || len(e.current) >= maxEchoes {
+// rotate forgets the older half if it is time, or if the current one is full.
+func (e *echoes) rotate(now time.Time, full bool) {
+	if full || now.After(e.rotateAt) {
 		e.old, e.current, e.rotateAt = e.current, map[uint64]int{}, now.Add(echoTime)
 	}
 }
 
-// sent stores a message that was sent.
-func (e *echoes) sent(name string, payload []byte, now time.Time) {
+// sent stores a message that was sent. limit returns the size of a half, which is rounded up to echoStep.
+func (e *echoes) sent(name string, payload []byte, now time.Time, limit func() int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.rotate(now)
+	n := len(e.current)
+	e.rotate(now, n > 0 && n%echoStep == 0 && n >= limit())
 	e.current[hashOf(name, payload)]++
 }
 
@@ -82,7 +85,7 @@ func (e *echoes) sent(name string, payload []byte, now time.Time) {
 func (e *echoes) returned(name string, payload []byte, now time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.rotate(now)
+	e.rotate(now, false)
 	h := hashOf(name, payload)
 	for _, half := range []map[uint64]int{e.old, e.current} {
 		if half[h] > 0 {
@@ -192,7 +195,7 @@ func (r *relay) recordEcho(name string, payload []byte, now time.Time) {
 	}
 	for _, other := range *r.b.set.list.Load() {
 		if t, _ := matchIn(other.topics, name); t != nil && other.sharesEchoes(r.b) && r.b.sharesEchoes(other) && (other != r.b || r.b.echoed(t, r.link.noEcho)) {
-			other.echoes.sent(name, payload, now)
+			other.echoes.sent(name, payload, now, other.echoLimit)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
 const (
@@ -14,6 +15,8 @@ const (
 	minPageBytes = 256 << 10
 	// minInputBytes is the lower limit of inputBytes.
 	minInputBytes = 32 << 10
+	// minHoldsBytes is that of holdsBytes.
+	minHoldsBytes = 32 << 10
 	// copies is how often a message is in memory: as an entry, and in the output of the connection.
 	copies = 2
 )
@@ -40,12 +43,14 @@ func (b *bridge) pageBytes() int {
 	return int(min(max(p.Capacity()/memoryShare, minPageBytes), maxBytes))
 }
 
-// holdsBytes returns the memory for each of the bridge's holds. It is 0 outside a tenant, where fixed limits apply.
+// holdsBytes returns the memory for each of the bridge's holds. The bridges of a tenant divide four pages. It is 0 outside a
+// tenant, where fixed limits apply.
 func (b *bridge) holdsBytes() int {
 	if !b.ofTenant() {
 		return 0
 	}
-	return b.pageBytes()
+	page := b.pageBytes()
+	return min(page, max(minHoldsBytes, 4*page/b.siblings(func(*bridge) bool { return true })))
 }
 
 // inputBytes returns how many bytes of incoming messages may wait for the local broker. The bridges of a tenant divide one such amount.
@@ -53,13 +58,42 @@ func (b *bridge) inputBytes() int {
 	if !b.ofTenant() {
 		return maxBytes / 2
 	}
+	return max(minInputBytes, min(maxBytes/2, 2*b.pageBytes())/b.siblings((*bridge).hasIncoming))
+}
+
+// siblings counts this bridge, and the others of its mountpoint that match.
+func (b *bridge) siblings(match func(*bridge) bool) int {
 	bridges := 1
 	for _, other := range *b.set.list.Load() {
-		if other.spec.Name != b.spec.Name && other.spec.mountpoint() == b.spec.mountpoint() && other.hasIncoming() {
+		if other.spec.Name != b.spec.Name && other.spec.mountpoint() == b.spec.mountpoint() && match(other) {
 			bridges++
 		}
 	}
-	return max(minInputBytes, min(maxBytes/2, 2*b.pageBytes())/bridges)
+	return bridges
+}
+
+// echoLimit returns how many messages each half of its echoes may have. The bridges of a tenant divide the memory of eight pages.
+func (b *bridge) echoLimit() int {
+	if !b.ofTenant() {
+		return maxEchoes
+	}
+	const entryBytes = 40
+	return min(maxEchoes, 4*b.pageBytes()/entryBytes/b.siblings((*bridge).hasIncoming))
+}
+
+// tenantAnswers is the number of pending acknowledgements at which a tenant's bridge stops reading.
+const tenantAnswers = 4 * maxInFlight
+
+// limitAnswers bounds the acknowledgements that a remote broker causes without waiting for them.
+func (r *relay) limitAnswers() error {
+	pending := func() int { return max(r.remote.queuedAnswers(), r.local.queuedAnswers(), r.acks.pending()) }
+	if r.b.ofTenant() && !r.awaitLocal(func() bool { return pending() < tenantAnswers }) { // writeTimeout ends a remote that does not read
+		return net.ErrClosed
+	}
+	if pending() > maxAnswers {
+		return mqtt.Errorf("bridge: receive", mqtt.ReceiveMaximumExceeded, "it keeps sending without waiting for acknowledgements")
+	}
+	return nil
 }
 
 // localRoom reports whether another message may be queued for the local broker.

@@ -368,7 +368,7 @@ func (o *outbox) transmit(it *item, now time.Time) {
 		it.phase = sent
 	}
 	if back, _ := matchIn(o.b.topics, it.topic); back != nil && o.b.echoed(back, o.link.noEcho) {
-		o.b.echoes.sent(p.Topic, p.Payload, now)
+		o.b.echoes.sent(p.Topic, p.Payload, now, o.b.echoLimit)
 	}
 	o.link.send(&p)
 	o.b.history.out[p.QoS].Add(1)

@@ -309,8 +309,10 @@ func (r *relay) fromLocal(p packet.Packet) error {
 // fromRemote handles a packet of the remote broker.
 func (r *relay) fromRemote(p packet.Packet) error {
 	r.received++
-	if r.received%1024 == 0 && (r.remote.flooded() || r.local.flooded() || r.acks.flooded()) {
-		return mqtt.Errorf("bridge: receive", mqtt.ReceiveMaximumExceeded, "it keeps sending without waiting for acknowledgements")
+	if r.received%1024 == 0 {
+		if err := r.limitAnswers(); err != nil {
+			return err
+		}
 	}
 	a := answer{kind: p.Type()}
 	switch p := p.(type) {

@@ -77,3 +77,42 @@ func TestTenant_LargeIncomingMessage(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+// TestTenant_RemoteIgnoresWindow: a tenant's bridge pauses for a remote broker that does not wait for acknowledgements, and then
+// sends all of them.
+func TestTenant_RemoteIgnoresWindow(t *testing.T) {
+	const messages = 20_000
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	b, _ := start(t, brokertest.Options{}, l.Addr().String(), "topic.1=t in 1", "mountpoint=acme", "mqtt_version=5")
+	b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+	c, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	remote := client.New(c, 0)
+	for acknowledged := uint16(0); acknowledged < messages; {
+		got, err := remote.Receive()
+		if err != nil {
+			t.Fatal(acknowledged, err)
+		}
+		switch got := got.(type) {
+		case *packet.Connect:
+			_ = remote.Send(&packet.Connack{})
+		case *packet.Subscribe:
+			all := (&packet.Suback{PacketID: got.PacketID, Codes: []mqtt.ReasonCode{1}}).Append(nil, mqtt.V5)
+			for i := range uint16(messages) {
+				all = (&packet.Publish{Topic: "t", QoS: 1, PacketID: i + 1}).Append(all, mqtt.V5)
+			}
+			go c.Write(all)
+		case *packet.Puback:
+			if acknowledged++; got.PacketID != acknowledged {
+				t.Fatalf("got PUBACK %d, want %d", got.PacketID, acknowledged)
+			}
+		}
+	}
+}

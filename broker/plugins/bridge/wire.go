@@ -17,7 +17,7 @@ import (
 
 // wire is the connection to one broker. One goroutine at a time calls next, any may call send. send
 // does not wait for the peer, so that two brokers which both wait for the bridge to read cannot
-// block each other. Queued output is limited by room and flooded.
+// block each other. Queued output is limited by room and relay.limitAnswers.
 type wire struct {
 	nc  net.Conn
 	dec packet.Decoder
@@ -241,14 +241,14 @@ func (w *wire) flushed() bool { return w.queued() == 0 && !w.writing.Load() }
 // packet identifier again.
 const maxAnswers = 4 << 16
 
-// flooded reports whether more than maxAnswers are queued. w may be nil.
-func (w *wire) flooded() bool {
+// queuedAnswers returns the number of queued packets other than PUBLISH. w may be nil.
+func (w *wire) queuedAnswers() int {
 	if w == nil {
-		return false
+		return 0
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.answers > maxAnswers
+	return w.answers
 }
 
 // write writes queued packets until stop is closed, and then the rest.
