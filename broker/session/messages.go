@@ -69,16 +69,23 @@ func (s *State) Each(f func(mqtt.Queued)) {
 // PutIdentifiers adds to b the packet identifiers of QoS 1 messages in flight. After an orderly
 // stop it is known which were sent. Identifiers of QoS 2 are stored before they are used.
 // Each is added once, however often the client reconnects, because the store reads its message.
+// It adds the oldest ones up to a limit, and reports whether more are left.
 //
 // Spec: MQTT 5.0 §4.4 [MQTT-4.4.0-1].
-func (s *State) PutIdentifiers(b *store.Batch) {
+func (s *State) PutIdentifiers(b *store.Batch, limit int) (more bool) {
 	w := s.window
 	if !s.stored || w.len() == 0 {
-		return
+		return false
 	}
 	from, before := w.recorded.Swap(w.next), len(b.Ops)
 	w.each(func(f *inflight) {
-		if f.seq >= from && f.step == stepSent && f.item.Delivery.QoS == mqtt.AtLeastOnce {
+		switch {
+		case more || f.seq < from || f.step != stepSent || f.item.Delivery.QoS != mqtt.AtLeastOnce:
+		case limit == 0:
+			more = true
+			w.recorded.CompareAndSwap(w.next, f.seq) // unless a commit has just failed
+		default:
+			limit--
 			s.putIdentifier(f, b)
 		}
 	})
@@ -89,6 +96,7 @@ func (s *State) PutIdentifiers(b *store.Batch) {
 			}
 		})
 	}
+	return more
 }
 
 // ForgetInbound drops the packet identifiers of inbound QoS 2 messages.

@@ -143,6 +143,9 @@ func (s *holds) scan(now time.Time) {
 	}
 	budget := retriesPerScan + 2*s.passed
 	s.scanned, s.passed = now, 0
+	if s.waiting+s.taken == 0 && s.full() { // the limit has shrunk since restore, and nothing would be read
+		s.loading = false
+	}
 	for key, h := range s.byTopic { // in random order, so each gets its turn
 		switch {
 		case h.taken > 0:
@@ -191,7 +194,7 @@ func (h *hold) backOff(p position, now time.Time, limit time.Duration) time.Dura
 func (s *holds) encode() (b []byte) {
 	for key := range s.byTopic {
 		b = binary.BigEndian.AppendUint64(b, uint64(key))
-		if len(b) == 8*maxHeldTopics/2 {
+		if len(b)/8 == s.maxTopics()/2 {
 			break
 		}
 	}
@@ -200,7 +203,7 @@ func (s *holds) encode() (b []byte) {
 
 // restore adds topics, so that their messages are not sent all at once after a restart.
 func (s *holds) restore(b []byte) {
-	for ; len(b) >= 8; b = b[8:] {
+	for ; len(b) >= 8 && len(s.byTopic) < s.maxTopics()/2; b = b[8:] {
 		s.ensure(topicKey(binary.BigEndian.Uint64(b))).restored = true
 	}
 	s.loading, s.changed = true, false

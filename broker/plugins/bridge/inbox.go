@@ -63,7 +63,7 @@ var errTooManyHeld = errors.New("the bridge has set too many topics or messages 
 // Refuses implements broker.Fallback.
 func (x *inbox) Refuses(m *mqtt.Message) error {
 	x.mu.Lock()
-	full := x.holds.full() || len(x.unread) >= maxHeldTopics
+	full := x.holds.full() || len(x.unread) >= x.holds.maxTopics()
 	x.mu.Unlock()
 	if full {
 		return errTooManyHeld

@@ -98,6 +98,7 @@ func (o *outbox) load() error {
 	if err != nil {
 		return err
 	}
+	o.holds.maxBytes = o.b.holdsBytes()
 	o.holds.restore(held)
 	orphans, err := o.journal.load()
 	for _, id := range orphans {

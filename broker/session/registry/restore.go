@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"math"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -99,7 +100,7 @@ func (r *Registry) Restore(now time.Time, rec *store.Session, kept StoredQueue, 
 	c.restore(now, rec, kept, limits)
 	if kept.Sent > 0 && rec.Offline.IsZero() { // the session's next record says that the store has all identifiers
 		var b store.Batch
-		c.st.PutIdentifiers(&b)
+		c.st.PutIdentifiers(&b, math.MaxInt)
 		r.commit(&b, nil)
 	}
 	r.Metrics.QueueInitializedFromStorage.Inc(1)

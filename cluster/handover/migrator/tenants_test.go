@@ -317,3 +317,27 @@ func TestTenants_LargeRetained(t *testing.T) {
 		}
 	})
 }
+
+// TestTenants_IdentifiersMigrate: the copy of a queue waits for the packet identifiers that are stored in the background.
+func TestTenants_IdentifiersMigrate(t *testing.T) {
+	withTenants(t, 2, clustertest.Options{}, func(t *testing.T, x tenants) {
+		c, _ := x.Node(1).Connect(scenario.Persistent("acme-c"))
+		c.Subscribe(mqtt.AtLeastOnce, "a")
+		var ids []uint16
+		for _, payload := range scenario.Numbers(10) {
+			x.publish(1, "acme", payload)
+			ids = append(ids, brokertest.Next[*packet.Publish](c).PacketID)
+		}
+		resume := x.pause(1)
+		x.Node(1).Tenants.Of("acme").Identifiers.Go(func() { <-time.After(500 * time.Millisecond) })
+		c.Close()
+		synctest.Wait()
+		resume()
+		c = x.resume(2, "acme-c")
+		for _, id := range ids {
+			if p := c.Take(); !p.Dup || p.PacketID != id {
+				t.Errorf("got %+v, want DUP and the identifier %d", p, id)
+			}
+		}
+	})
+}
