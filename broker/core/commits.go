@@ -16,6 +16,9 @@ type commitMeter struct {
 // readsPerWrite is the number of bytes that the store reads for the charge of writing one.
 const readsPerWrite = 4
 
+// lookupBytes is the charge for finding a stored message, which takes the store several times as long as appending one.
+const lookupBytes = 512
+
 // Commit implements store.Committer.
 func (m commitMeter) Commit(b *store.Batch, done func(error)) {
 	if len(m.tenants.All()) == 0 {
@@ -31,8 +34,8 @@ func (m commitMeter) Commit(b *store.Batch, done func(error)) {
 	}
 	b.Sizes(charge)
 	for i := range b.Ops {
-		if op := &b.Ops[i]; op.Reads > 0 {
-			charge(op.Key.Mountpoint, int(op.Reads)/readsPerWrite)
+		if op := &b.Ops[i]; op.Kind == store.Complete || op.Kind == store.Assign || op.Kind == store.Release {
+			charge(op.Key.Mountpoint, lookupBytes+int(op.Reads)/readsPerWrite)
 		}
 	}
 	began := time.Now()

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
@@ -19,12 +20,17 @@ func (s *pausedStore) Commit(_ *store.Batch, done func(error)) { s.done = done }
 func TestCommitMeter_ChargesReads(t *testing.T) {
 	s, tenants := new(pausedStore), new(tenancy.Accounts)
 	tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
-	op := store.Op{Kind: store.Complete, Key: mqtt.SessionKey{Mountpoint: "acme"}, Reads: 64 << 20}
-	commitMeter{s, tenants}.Commit(&store.Batch{Ops: []store.Op{op}}, func(error) {})
-	if !tenants.Of("acme").FarBehind() {
-		t.Error("further acknowledgements would not wait")
-	}
-	if s.done(nil); tenants.Of("acme").Uncommitted.Load() != 0 {
-		t.Error("the charge stays")
+	acme := mqtt.SessionKey{Mountpoint: "acme"}
+	for name, ops := range map[string][]store.Op{
+		"large": {{Kind: store.Complete, Key: acme, Reads: 64 << 20}},
+		"many":  slices.Repeat([]store.Op{{Kind: store.Complete, Key: acme}}, 15_000),
+	} {
+		commitMeter{s, tenants}.Commit(&store.Batch{Ops: ops}, func(error) {})
+		if !tenants.Of("acme").FarBehind() {
+			t.Errorf("%s: further acknowledgements would not wait", name)
+		}
+		if s.done(nil); tenants.Of("acme").Uncommitted.Load() != 0 {
+			t.Errorf("%s: the charge stays", name)
+		}
 	}
 }

@@ -226,7 +226,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	c.Unlock()
 	r.readEnded(c, &work, b)
 	if len(work.moved) > 0 { // the session has ended
-		c.awaitCommits()
+		c.reserveCommit(work.moved, b)
 	}
 	receivers := r.HandOver(now, c, true, work.moved, b)
 	if work.will != nil {
@@ -313,7 +313,7 @@ func (r *Registry) commitAndFinish(now time.Time, c *Client, f *followUp, b *sto
 	}
 	r.readEnded(c, f, b)
 	if f.ended && len(f.moved) > 0 { // the next session waits for b, see expectBatch
-		c.awaitCommits()
+		c.reserveCommit(f.moved, b)
 	}
 	flush := r.HandOver(now, c, f.ended, f.moved, b)
 	if f.will != nil {

@@ -106,7 +106,14 @@ func (r *Registry) redistribute(now time.Time, c *Client, postpone postponeFunc,
 const longestHandOverWait = 5 * time.Second
 
 // awaitCommits is that wait. The caller holds no batch that a later one of the client could overtake. Called without any lock.
-func (c *Client) awaitCommits() {
+func (c *Client) awaitCommits() { c.reserveCommit(nil, nil) }
+
+// movedBytes is the charge for a message in reserveCommit.
+const movedBytes = 1 << 10
+
+// reserveCommit is awaitCommits before b passes items on. It charges them at once, until b is committed. Otherwise all
+// sessions that wait would go ahead before the first has submitted its batch.
+func (c *Client) reserveCommit(items []mqtt.Queued, b *store.Batch) {
 	a := c.reg.Tenants.Of(c.key.Mountpoint)
 	if a == nil {
 		return
@@ -122,6 +129,15 @@ func (c *Client) awaitCommits() {
 		}
 	}
 	a.Stalled.Store(false)
+	if bytes := int64(len(items)) * movedBytes; bytes > 0 {
+		a.Uncommitted.Add(bytes)
+		expiry := time.AfterFunc(longestHandOverWait/2, func() { a.Uncommitted.Add(-bytes) }) // in case b is held up
+		b.Then(func(error) {
+			if expiry.Stop() {
+				a.Uncommitted.Add(-bytes)
+			}
+		})
+	}
 }
 
 // groups returns the share groups of the session. Called with the lock held.
