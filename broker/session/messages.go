@@ -66,26 +66,31 @@ func (s *State) Each(f func(mqtt.Queued)) {
 	})
 }
 
+// fewInflight is the number of messages in flight up to which PutIdentifiers stores each identifier.
+const fewInflight = 4
+
 // PutIdentifiers adds to b the packet identifiers of QoS 1 messages in flight. After an orderly
 // stop it is known which were sent. Identifiers of QoS 2 are stored before they are used.
 // Each is added once, however often the client reconnects, because the store reads its message.
-// It adds the oldest ones up to a limit, and reports whether more are left.
+//
+// If there are many, it only notes in the session's next record how far the queue was sent. Their identifiers follow from numberID,
+// or were stored when they were sent. Clients that disconnect together could otherwise keep the store busy for seconds.
 //
 // Spec: MQTT 5.0 §4.4 [MQTT-4.4.0-1].
-func (s *State) PutIdentifiers(b *store.Batch, limit int) (more bool) {
+func (s *State) PutIdentifiers(b *store.Batch) {
 	w := s.window
+	if w != nil && w.len() == 0 {
+		w.sentBelow = 0
+	}
 	if !s.stored || w.len() == 0 {
-		return false
+		return
+	}
+	if w.len() > fewInflight && !s.NameOnly() {
+		w.sentBelow = max(w.sentBelow, s.firstUnsent())
 	}
 	from, before := w.recorded.Swap(w.next), len(b.Ops)
 	w.each(func(f *inflight) {
-		switch {
-		case more || f.seq < from || f.step != stepSent || f.item.Delivery.QoS != mqtt.AtLeastOnce:
-		case limit == 0:
-			more = true
-			w.recorded.CompareAndSwap(w.next, f.seq) // unless a commit has just failed
-		default:
-			limit--
+		if f.seq >= from && f.item.Number >= w.sentBelow && f.step == stepSent && f.item.Delivery.QoS == mqtt.AtLeastOnce {
 			s.putIdentifier(f, b)
 		}
 	})
@@ -96,7 +101,21 @@ func (s *State) PutIdentifiers(b *store.Batch, limit int) (more bool) {
 			}
 		})
 	}
-	return more
+}
+
+// firstUnsent returns a number below which all messages of the session are in flight.
+func (s *State) firstUnsent() uint64 {
+	n := s.LastInflight() + 1
+	if s.backlog.len() > 0 {
+		n = min(n, s.backlog.after+1)
+	}
+	s.Queue.Each(func(it mqtt.Queued) bool {
+		if it.Number != 0 {
+			n = min(n, it.Number)
+		}
+		return true
+	})
+	return n
 }
 
 // ForgetInbound drops the packet identifiers of inbound QoS 2 messages.

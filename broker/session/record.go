@@ -17,17 +17,25 @@ func (s *State) Record() *store.Session {
 
 // User returns the part of the record that RestoreUser reads.
 func (s *State) User() store.User {
-	return store.User{Principal: s.Principal, Owned: s.Owned, Grants: s.Grants.Encode(), Ended: s.ended.encode()}
+	u := store.User{Principal: s.Principal, Owned: s.Owned, Grants: s.Grants.Encode(), Ended: s.ended.encode()}
+	if s.window != nil {
+		u.SentBelow = s.window.sentBelow
+	}
+	return u
 }
 
 // NameOnly reports whether the session is stored as earlier versions know it: with a user name for its principal, and without
 // how its subscriptions were authorized.
 func (s *State) NameOnly() bool { return s.Principal.Identity().Source == mqtt.SourceUnknown }
 
-// RestoreUser sets the principal of the session and its permissions from a record.
+// RestoreUser sets the principal of the session and the rest of store.User from a record.
 func (s *State) RestoreUser(r *store.Session) {
 	u := store.ParseUser(r.Key.Mountpoint, r.Username)
 	s.Principal, s.Owned, s.Grants, s.ended = u.Principal, u.Owned, acl.DecodeGrants(u.Grants), decodeEnded(u.Ended)
+	if u.SentBelow > 0 {
+		ensure(&s.window).sentBelow = u.SentBelow
+		s.number = max(s.number, u.SentBelow-1) // even if these messages are completed
+	}
 }
 
 // PutAs stores r as the session's record, in place of what Record returns. put is its number: while

@@ -66,7 +66,8 @@ type window struct {
 
 	uncertain uint64 // QoS 1 messages up to this number may have been sent before a crash
 	// recorded is the sequence number below which the store has or gets the packet identifiers. A failed commit resets it without the lock.
-	recorded atomic.Uint64
+	recorded  atomic.Uint64
+	sentBelow uint64 // see store.User
 
 	groupQueue *mqtt.SessionKey // see State.GroupQueue
 

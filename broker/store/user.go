@@ -12,6 +12,8 @@ type User struct {
 	Owned     bool   // only Principal may use the session: session_owner = user
 	Grants    string // see acl.Grants.Encode
 	Ended     string // ended subscriptions whose messages may remain, in a form of package session
+	// SentBelow says that the QoS 1 messages with a lower number are in flight, even those without Entry.PacketID.
+	SentBelow uint64
 }
 
 // Session.Username is principalPrefix and fields. Earlier versions know only [ownedPrefix] NAME [grantsSeparator GRANTS].
@@ -30,7 +32,7 @@ func Owner(name string, owned bool) string {
 }
 
 // Encode returns the value of Session.Username. If the login source is unknown, earlier versions can read it, and it
-// lacks Ended.
+// lacks Ended and SentBelow.
 func (u User) Encode() string {
 	id := u.Principal.Identity()
 	if id.Source == mqtt.SourceUnknown && !strings.HasPrefix(id.Name, principalPrefix) { // a plugin may have set any name
@@ -44,14 +46,18 @@ func (u User) Encode() string {
 		owned = 1
 	}
 	b := append(make([]byte, 0, 128), principalPrefix...)
-	return string(appendTexts(appendNumber(appendIdentity(b, id), owned), u.Grants, u.Ended))
+	b = appendTexts(appendNumber(appendIdentity(b, id), owned), u.Grants, u.Ended)
+	if u.SentBelow > 0 {
+		b = appendNumber(b, u.SentBelow)
+	}
+	return string(b)
 }
 
 // ParseUser reads the Session.Username of a session in a mountpoint.
 func ParseUser(mountpoint, s string) (u User) {
 	if rest, found := strings.CutPrefix(s, principalPrefix); found {
 		f := fields{rest: rest}
-		return User{Principal: f.principal(mountpoint), Owned: f.number() != 0, Grants: f.text(), Ended: f.text()}
+		return User{Principal: f.principal(mountpoint), Owned: f.number() != 0, Grants: f.text(), Ended: f.text(), SentBelow: f.number()}
 	}
 	if i := strings.LastIndex(s, grantsSeparator); i >= 0 {
 		s, u.Grants = s[:i], s[i+len(grantsSeparator):]

@@ -13,7 +13,7 @@ func TestUser_RoundTrip(t *testing.T) {
 		for _, u := range []User{
 			{Principal: mqtt.Identity{Mountpoint: "m", Name: name}.Principal()},
 			{Principal: mqtt.Identity{Mountpoint: "m", Name: name}.Principal(), Owned: true, Grants: "{}"},
-			{mqtt.Identity{Mountpoint: "m", Source: "users", Name: name, Generation: 7}.Principal(), true, "{}", "ended"},
+			{mqtt.Identity{Mountpoint: "m", Source: "users", Name: name, Generation: 7}.Principal(), true, "{}", "ended", 9},
 		} {
 			if got := ParseUser("m", u.Encode()); got != u {
 				t.Errorf("got %+v, want %+v", got, u)

@@ -123,8 +123,6 @@ type Account struct {
 	// Results takes the place of the store's goroutine for the results of its clients' commits, and Timers that of the goroutine
 	// which ends expired sessions and publishes delayed wills.
 	Results, Timers Queue
-	// Identifiers stores the packet identifiers of clients that have disconnected with many messages in flight.
-	Identifiers Queue
 
 	limits      atomic.Pointer[Limits]
 	absentNodes func() int64         // may be nil

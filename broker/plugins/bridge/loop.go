@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
@@ -46,6 +47,9 @@ type echoes struct {
 	mu           sync.Mutex
 	current, old map[uint64]int // how often a message was sent, by its hash
 	rotateAt     time.Time      // when current becomes old
+	// peak is the greatest length of current, and size that of either half. A map does not shrink.
+	peak int
+	size atomic.Int64
 }
 
 const (
@@ -69,6 +73,8 @@ func hashOf(name string, payload []byte) uint64 {
 func (e *echoes) rotate(now time.Time, full bool) {
 	if full || now.After(e.rotateAt) {
 		e.old, e.current, e.rotateAt = e.current, map[uint64]int{}, now.Add(echoTime)
+		e.size.Store(int64(e.peak))
+		e.peak = 0
 	}
 }
 
@@ -79,6 +85,8 @@ func (e *echoes) sent(name string, payload []byte, now time.Time, limit func() i
 	n := len(e.current)
 	e.rotate(now, n > 0 && n%echoStep == 0 && n >= limit())
 	e.current[hashOf(name, payload)]++
+	e.peak = max(e.peak, len(e.current))
+	e.size.Store(max(e.size.Load(), int64(e.peak)))
 }
 
 // returned reports whether a message was sent before, and removes one such message.

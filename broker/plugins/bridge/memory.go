@@ -72,13 +72,19 @@ func (b *bridge) siblings(match func(*bridge) bool) int {
 	return bridges
 }
 
-// echoLimit returns how many messages each half of its echoes may have. The bridges of a tenant divide the memory of eight pages.
+// echoLimit returns how many messages each half of its echoes may have. The bridges of a tenant have the memory of eight pages.
+// Each gets what the others leave, and at least an equal part.
 func (b *bridge) echoLimit() int {
 	if !b.ofTenant() {
 		return maxEchoes
 	}
 	const entryBytes = 40
-	return min(maxEchoes, 4*b.pageBytes()/entryBytes/b.siblings((*bridge).hasIncoming))
+	all, used := 4*b.pageBytes()/entryBytes, 0
+	bridges := b.siblings(func(other *bridge) bool {
+		used += int(other.echoes.size.Load())
+		return other.hasIncoming()
+	})
+	return min(maxEchoes, max(all-used, all/bridges))
 }
 
 // tenantAnswers is the number of pending acknowledgements at which a tenant's bridge stops reading.

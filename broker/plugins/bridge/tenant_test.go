@@ -78,8 +78,8 @@ func TestTenant_LargeIncomingMessage(t *testing.T) {
 	}
 }
 
-// TestTenant_RemoteIgnoresWindow: a tenant's bridge pauses for a remote broker that does not wait for acknowledgements, and then
-// sends all of them.
+// TestTenant_RemoteIgnoresWindow: if a remote broker does not wait for acknowledgements, the pauses of a tenant's bridge neither
+// lose nor reorder any.
 func TestTenant_RemoteIgnoresWindow(t *testing.T) {
 	const messages = 20_000
 	l, err := net.Listen("tcp", "127.0.0.1:0")

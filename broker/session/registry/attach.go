@@ -392,7 +392,7 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 		c.storeWill(nil, b) // the session record contains it
 		c.delayWill(now)
 	}
-	c.putIdentifiers(b)
+	c.st.PutIdentifiers(b)
 	c.spillQueue(false)
 	if r.SpillsNow() || c.messages != nil && c.messages.retained > 0 { // that charge ends now
 		c.st.SpillInflight()

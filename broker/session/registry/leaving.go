@@ -124,10 +124,10 @@ func (r *Registry) passLeavingPage(x *leaving) (bytes int64) {
 	return bytes
 }
 
-// AwaitLeaving waits until the messages that share groups take back from sessions without a record are passed on, and the packet
-// identifiers of offline sessions are stored, or until a deadline. Call it before Close, because the store may not have them.
+// AwaitLeaving waits until the messages that share groups take back from sessions without a record are passed on, or until a deadline.
+// Call it before Close, because the store may not have them.
 func (r *Registry) AwaitLeaving(deadline time.Time) {
-	for (r.leavings.Load() > 0 || r.storesIdentifiers()) && time.Now().Before(deadline) {
+	for r.leavings.Load() > 0 && time.Now().Before(deadline) {
 		if !retry.SleepUnless(r.closed, 10*time.Millisecond) {
 			return
 		}

@@ -200,8 +200,7 @@ func (v Migrations) Stored(key mqtt.SessionKey, stop <-chan struct{}) (upTo uint
 				upTo = c.st.Number()
 			}
 			if !c.arriving() {
-				_, identifying := v.r.identifying.Load(c)
-				ok = !identifying && c.st.Stored(upTo) && (c.pending == nil || c.pending.removals.Load() == 0)
+				ok = c.st.Stored(upTo) && (c.pending == nil || c.pending.removals.Load() == 0)
 				return
 			}
 			a := c.pending.arriving

@@ -102,17 +102,16 @@ type Registry struct {
 	edits           fair.Slots // of queues
 	disconnects     disconnectLog
 	// abandoned is set once Detach must do nothing, see Abandon.
-	abandoned   atomic.Bool
-	passes      passes
-	passing     tenancy.Semaphore // see reservePage
-	ending      tenancy.Semaphore // tenancy.Account.Ending for all other mountpoints
-	backlogs    groupBacklogs
-	ended       sync.Map      // of struct{}, by the name of each endedBacklog that is being passed on
-	leaving     sync.Map      // the latest *leaving of a *session.State, until it is complete
-	leavings    atomic.Int64  // how many are not complete
-	identifying sync.Map      // each *Client for which storeIdentifiers is due; changed with its lock held
-	closed      chan struct{} // closed by Close
-	close       sync.Once
+	abandoned atomic.Bool
+	passes    passes
+	passing   tenancy.Semaphore // see reservePage
+	ending    tenancy.Semaphore // tenancy.Account.Ending for all other mountpoints
+	backlogs  groupBacklogs
+	ended     sync.Map      // of struct{}, by the name of each endedBacklog that is being passed on
+	leaving   sync.Map      // the latest *leaving of a *session.State, until it is complete
+	leavings  atomic.Int64  // how many are not complete
+	closed    chan struct{} // closed by Close
+	close     sync.Once
 }
 
 type shard struct {

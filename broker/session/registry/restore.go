@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"math"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -20,6 +19,8 @@ type StoredQueue struct {
 	Inbound         []uint16
 	More, MoreBytes int
 	Last, Sent      uint64
+
+	sentBelow uint64 // QoS 1 messages with a lower number are in flight, even without an identifier
 }
 
 // Budget is how many more bytes of messages Read may load. Safe for concurrent use; nil is unlimited.
@@ -60,6 +61,13 @@ func Read(rec *store.Session, read store.QueueReader, limits queue.Limits, budge
 		return k, nil
 	}
 	k = StoredQueue{Inbound: sum.Inbound, More: sum.Messages, MoreBytes: sum.Bytes, Last: sum.Last, Sent: sum.Sent}
+	if k.More > 0 {
+		k.sentBelow = store.ParseUser(rec.Key.Mountpoint, rec.Username).SentBelow
+		if rec.Offline.IsZero() && !limits.LIFO { // after a crash; with LIFO the order tells nothing
+			k.sentBelow = max(k.sentBelow, k.Sent)
+		}
+		k.Sent = max(k.Sent, k.sentBelow)
+	}
 	loads := limits.LIFO || rec.InShareGroup()
 	if k.More == 0 || k.Sent == 0 && !loads {
 		return k, nil
@@ -71,13 +79,13 @@ func Read(rec *store.Session, read store.QueueReader, limits queue.Limits, budge
 func (k StoredQueue) withEntries(rec *store.Session, read store.QueueReader, limits queue.Limits, budget *Budget, loads bool) (StoredQueue, error) {
 	waiting, bytes, blank := 0, 0, session.Blank(rec.Key.Mountpoint)
 	_, err := read(func(e store.Entry) bool {
-		size, sent := e.Message.Size(), e.Number < k.Sent && rec.Offline.IsZero() // even without an identifier
+		size, sent := e.Message.Size(), e.Number < k.sentBelow
 		switch {
-		case e.PacketID != 0 || sent && e.Delivery.QoS == mqtt.AtLeastOnce && !limits.LIFO:
+		case e.PacketID != 0 || sent && e.Delivery.QoS == mqtt.AtLeastOnce:
 			if !budget.take(e.Message) {
 				e.Message, e.Spilled = blank, true
 			}
-		case sent && !limits.LIFO:
+		case sent:
 		case loads && (limits.LIFO || waiting < session.LoadPage && bytes < session.LoadBytes) && budget.take(e.Message):
 			waiting, bytes = waiting+1, bytes+size
 		default:
@@ -100,7 +108,7 @@ func (r *Registry) Restore(now time.Time, rec *store.Session, kept StoredQueue, 
 	c.restore(now, rec, kept, limits)
 	if kept.Sent > 0 && rec.Offline.IsZero() { // the session's next record says that the store has all identifiers
 		var b store.Batch
-		c.st.PutIdentifiers(&b, math.MaxInt)
+		c.st.PutIdentifiers(&b)
 		r.commit(&b, nil)
 	}
 	r.Metrics.QueueInitializedFromStorage.Inc(1)
@@ -129,11 +137,7 @@ func (c *Client) begin(now time.Time, after uint64) {
 // restore implements Restore. Called with the lock held.
 func (c *Client) restore(now time.Time, rec *store.Session, kept StoredQueue, limits queue.Limits) {
 	c.begin(now, 0)
-	sent := kept.Sent
-	if limits.LIFO || !rec.Offline.IsZero() { // the order does not matter, or the store has all sent messages
-		sent = 0
-	}
-	c.st.Restore(rec, kept.Entries, kept.Inbound, kept.More, kept.MoreBytes, sent)
+	c.st.Restore(rec, kept.Entries, kept.Inbound, kept.More, kept.MoreBytes, kept.sentBelow)
 	c.setPayer(ledger.Payer(c.key.Mountpoint, c.st.Principal))
 	c.st.Continue(kept.Last, rec.Offline.IsZero())
 	c.offline = unique.Make(limits)

@@ -111,7 +111,7 @@ func TestRestore_StoresInferredIdentifiers(t *testing.T) {
 		return store.Entry{Queued: mqtt.Queued{Number: number, Message: new(mqtt.Message), Delivery: mqtt.Delivery{QoS: qos}}, PacketID: id}
 	}
 	r.Restore(time.Now(), &store.Session{Key: mqtt.SessionKey{ClientID: "c"}, Expiry: store.Forever},
-		StoredQueue{Entries: []store.Entry{entry(1, 1, 0), entry(2, 2, 2), entry(3, 1, 0)}, Sent: 2, Last: 3}, queue.Limits{Messages: -1})
+		StoredQueue{Entries: []store.Entry{entry(1, 1, 0), entry(2, 2, 2), entry(3, 1, 0)}, Sent: 2, sentBelow: 2, Last: 3}, queue.Limits{Messages: -1})
 	if !slices.Equal(log.numbers, []uint64{1}) {
 		t.Errorf("identifiers are stored for the messages %v", log.numbers)
 	}

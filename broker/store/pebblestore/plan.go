@@ -20,6 +20,7 @@ type plan struct {
 	trimEnds     *trimEnds
 	refs         refCounts
 	sharing      sharingTopics
+	lookups      lookups
 
 	groups    uint64  // begun so far
 	entries   []entry // touched by the group
@@ -97,6 +98,7 @@ const maxScratch = 1 << 20
 
 // release drops the references to the messages of a group. The next group may be hours away.
 func (p *plan) release() {
+	p.lookups.close()
 	clear(p.entries)
 	p.entries = p.entries[:0]
 	clear(p.retained)
@@ -238,8 +240,7 @@ func (p *plan) touch(x entry) *entry {
 
 // load reads tracked and mid of an entry from the database.
 func (p *plan) load(x *entry) (found bool, err error) {
-	p.key = x.at.append(p.key[:0])
-	v, c, err := p.db.Get(p.key)
+	v, c, err := p.getEntry(x.at)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return false, nil
 	}

@@ -159,8 +159,7 @@ func (p *plan) write(x *entry) error {
 // track sets delTracked in a stored entry that is in flight although its QoS is not 2. Its
 // completion then also deletes the record of kindState.
 func (p *plan) track(x *entry) error {
-	p.key = x.at.append(p.key[:0])
-	v, c, err := p.db.Get(p.key)
+	v, c, err := p.getEntry(x.at)
 	if err != nil {
 		return err
 	}
