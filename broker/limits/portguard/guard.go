@@ -78,6 +78,7 @@ const knownAddresses = 256
 // group holds the evictable connections from the addresses of one owner, or from all unknown addresses. Groups get equal
 // shares, so a flood from many addresses does not evict those who have authenticated before.
 type group struct {
+	owner     string
 	sources   map[netip.Prefix]*list.List // entries by address, the oldest first
 	byAge     list.List                   // all entries, the oldest first
 	busiest   netip.Prefix                // see victim
@@ -177,7 +178,7 @@ func (g *Guard) largest() *group {
 func (g *Guard) remember(owner string, source netip.Prefix) *group {
 	p := g.owners[owner]
 	if p == nil {
-		p = &group{}
+		p = &group{owner: owner}
 		g.owners[owner] = p
 	}
 	if g.known[source] != p && !slices.Contains(p.addresses, source) {
@@ -314,6 +315,16 @@ func (e *Entry) Evicted() bool {
 	default:
 		return false
 	}
+}
+
+// Owner returns the owner for whom the connection counts, see ProtectFor. known is false if nobody has authenticated from its address.
+func (e *Entry) Owner() (owner string, known bool) {
+	if e == nil {
+		return "", false
+	}
+	e.guard.mu.Lock()
+	defer e.guard.mu.Unlock()
+	return e.group.owner, e.group != &e.guard.strangers
 }
 
 // AwaitTurn waits for the time slice that the connection shares with those of the same owner, or of all unknown addresses.

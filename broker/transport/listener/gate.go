@@ -102,3 +102,17 @@ func (g *Gate) release() {
 		<-g.slots
 	}
 }
+
+// gate returns the lane of a handshake: that of its listener, or on a guarded port that of the owner of its address.
+func (e *handshake) gate() *Gate {
+	l := e.listener
+	owner, known := e.base.GuardEntry().Owner()
+	if !known || l.spec.Gate == nil {
+		return l.spec.Gate
+	}
+	lane, ok := l.lanes.Load(owner)
+	if !ok {
+		lane, _ = l.lanes.LoadOrStore(owner, l.spec.Gate.parent.lane())
+	}
+	return lane.(*Gate)
+}

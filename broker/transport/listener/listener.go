@@ -134,7 +134,8 @@ type Listener struct {
 	certs  *certLoader      // nil without TLS
 	guard  *portguard.Guard // nil without Spec.Guard
 	live   atomic.Pointer[settings]
-	turns  timeslice.Group // of its WebSockets
+	turns  timeslice.Group // of its WebSockets and large handshakes
+	lanes  sync.Map        // of *Gate, by portguard.Entry.Owner
 
 	handshakes sync.WaitGroup // one per member of pending
 	control    sync.Mutex     // held during Pause, Resume and Close; taken before mu

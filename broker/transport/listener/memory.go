@@ -59,7 +59,18 @@ func (e *handshake) receivedTLS(n int) error {
 	if e.input+n > maxTLSInput {
 		return fmt.Errorf("the client has sent more than %d bytes in the handshake; it should send fewer certificates", maxTLSInput)
 	}
-	return e.received(n)
+	if err := e.received(n); err != nil || n == 0 {
+		return err
+	}
+	return e.awaitTurn(e.input)
+}
+
+// awaitTurn waits for the listener's time slice if so many bytes of input are unusually much. A guarded port does that in Read.
+func (e *handshake) awaitTurn(input int) error {
+	if input > maxUngatedInput && e.listener.guard == nil && !e.listener.turns.Wait(e.cancelled) {
+		return errClosed
+	}
+	return nil
 }
 
 // CertBytes returns about the memory that Cert, which must be set, keeps alive. That includes the rest of its handshake message.

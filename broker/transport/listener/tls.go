@@ -74,7 +74,7 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	from := &handshakeConn{Conn: socket.WithRawCalls(e.conn), unread: header, hello: header, last: make([]byte, 0, alertSize)}
 	limit := e.peer.Since.Add(s.timeout)
 	latest := limit.Add(2 * s.timeout) // to which waiting for slots can move the limit
-	from.gate = e.listener.spec.Gate
+	from.gate = e.gate()
 	from.received = func(n int) error {
 		err := e.receivedTLS(n)
 		if err == nil && e.hasHello && e.input > maxUngatedInput && s.config.ClientAuth != tls.NoClientCert && from.chains == nil {

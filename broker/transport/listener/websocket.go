@@ -63,7 +63,7 @@ var subprotocols = []string{"mqtt", "mqttv3.1"}
 //
 // Spec: RFC 6455 §4.2; MQTT 5.0 §6 [MQTT-6.0.0-3] [MQTT-6.0.0-4].
 func (e *handshake) upgrade(o *WebSocket, timeout time.Duration) error {
-	r := &request{Conn: e.conn, limits: o.RequestLimits}
+	r := &request{Conn: e.conn, limits: o.RequestLimits, awaitTurn: e.awaitTurn}
 	offered := ""
 	u := ws.Upgrader{
 		OnRequest: func(uri []byte) error {
@@ -156,6 +156,9 @@ type request struct {
 	limits RequestLimits
 	rest   []byte // received after the head
 
+	input     int                   // bytes so far
+	awaitTurn func(input int) error // see handshake.awaitTurn
+
 	origin, host     string
 	forwarded, names []string
 	sender           origin.Sender
@@ -198,6 +201,10 @@ func (r *request) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := r.Conn.Read(p)
+	r.input += n
+	if err := r.awaitTurn(r.input); err != nil {
+		return 0, err
+	}
 	for i, b := range p[:n] {
 		if err := r.scan(b); err != nil {
 			return 0, err

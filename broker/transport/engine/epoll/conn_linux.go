@@ -22,7 +22,7 @@ type conn struct {
 	nc      engine.NetConn // closed after the descriptor
 	handler engine.Handler // constant once served
 	turn    turnState
-	worker  *worker // nil while the loop serves it; set once, by the loop
+	worker  *worker // nil while the loop serves it; changed by its runner with loop.mu held
 
 	out sync.Mutex // held while the descriptor is written to or closed
 	fd  int32      // -1 once closed; changed by the loop with out held

@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"github.com/lunemq/lunemq/broker/transport/engine"
 )
 
 // Limits of one turn.
@@ -125,11 +123,8 @@ func (r *runner) serveAll(now time.Time) {
 			r.flush(now)
 		}
 		r.work[i], c.turn.scheduled = nil, false
-		if c.worker == nil && !c.turn.released {
-			if group := engine.GroupOf(c.handler); group != nil {
-				c.loop.delegate(c, group)
-				continue
-			}
+		if !c.turn.released && c.regroup() {
+			continue
 		}
 		c.serve(now)
 		if r.received >= r.flushAt { // bounds the output that waits
@@ -200,19 +195,20 @@ func (l *loop) collect(now time.Time) {
 		l.dispatch(c, eventExpired)
 	}
 	l.mu.Unlock()
-	for i, c := range l.spareQueue {
+	if len(l.spareQueue) == 0 {
+		return
+	}
+	for _, c := range l.spareQueue {
 		c.mu.Lock()
 		c.queued = false
 		c.mu.Unlock()
-		if c.worker == nil {
-			l.schedule(c)
-		} else {
-			l.mu.Lock()
-			c.worker.post(c, eventQueued)
-			l.mu.Unlock()
-		}
-		l.spareQueue[i] = nil
 	}
+	l.mu.Lock()
+	for _, c := range l.spareQueue {
+		l.dispatch(c, eventQueued)
+	}
+	l.mu.Unlock()
+	clear(l.spareQueue)
 }
 
 // dispatch passes events to the runner of a connection. Called with mu held.
@@ -226,6 +222,12 @@ func (l *loop) dispatch(c *conn, events uint32) {
 
 // record stores what events report, and schedules the connection.
 func (r *runner) record(c *conn, events uint32) {
+	c.note(events)
+	r.schedule(c)
+}
+
+// note stores what events report. Called by the runner.
+func (c *conn) note(events uint32) {
 	const ended = syscall.EPOLLRDHUP | syscall.EPOLLHUP | syscall.EPOLLERR
 	if events&ended != 0 {
 		c.hungUp.Store(true)
@@ -233,7 +235,6 @@ func (r *runner) record(c *conn, events uint32) {
 	c.turn.readable = c.turn.readable || events&(syscall.EPOLLIN|ended) != 0
 	c.turn.writable = c.turn.writable || events&(syscall.EPOLLOUT|syscall.EPOLLHUP|syscall.EPOLLERR) != 0
 	c.turn.expired = c.turn.expired || events&eventExpired != 0
-	r.schedule(c)
 }
 
 // schedule marks c for the next turn, which begins without waiting.

@@ -68,7 +68,7 @@ func (c *conn) callHandler(now time.Time) (err error) {
 			}
 			left -= n
 		}
-		if left <= 0 || c.yields() {
+		if left <= 0 || c.yields() || c.turn.readable && c.worker == nil && engine.GroupOf(c.handler) != nil {
 			c.runner().schedule(c)
 			return nil
 		}

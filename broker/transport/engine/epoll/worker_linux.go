@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/transport/engine"
 )
 
 // worker serves the connections of one group (engine.Grouped) and loop on a goroutine of its own, so that no call of their
@@ -29,7 +31,31 @@ const (
 // readBuffers are lent to workers while they have work.
 var readBuffers = sync.Pool{New: func() any { return new([bufSize]byte) }}
 
-// delegate passes a connection to the worker of its group for the rest of its life.
+// regroup passes the connection to another runner if its group has changed, and reports whether it did. Called by the
+// runner, which must not use the connection afterwards.
+func (c *conn) regroup() bool {
+	switch group := engine.GroupOf(c.handler); {
+	case c.worker == nil && group != nil:
+		c.loop.delegate(c, group)
+	case c.worker != nil && group != c.worker.group:
+		c.worker.giveBack(c)
+	default:
+		return false
+	}
+	return true
+}
+
+// giveBack returns a connection to the loop, with the events that the worker has not collected.
+func (w *worker) giveBack(c *conn) {
+	w.loop.mu.Lock()
+	c.note(c.pos.posted)
+	c.pos.posted, c.worker = 0, nil
+	w.leave()
+	w.loop.mu.Unlock()
+	w.loop.enqueue(c)
+}
+
+// delegate passes a connection to the worker of its group.
 func (l *loop) delegate(c *conn, group sync.Locker) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -88,15 +114,17 @@ func (w *worker) collect() (ended bool) {
 	w.loop.mu.Lock()
 	defer w.loop.mu.Unlock()
 	for _, c := range w.inbox {
-		w.record(c, c.pos.posted)
-		c.pos.posted = 0
+		if c.worker == w { // otherwise see giveBack
+			w.record(c, c.pos.posted)
+			c.pos.posted = 0
+		}
 	}
 	clear(w.inbox)
 	w.inbox = w.inbox[:0]
 	return w.conns == 0
 }
 
-// leave counts the end of a connection. Called with loop.mu held.
+// leave counts a connection that the worker no longer serves. Called with loop.mu held.
 func (w *worker) leave() {
 	w.conns--
 	if w.conns == 0 {
