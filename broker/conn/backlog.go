@@ -137,6 +137,9 @@ func (c *Conn) continueLoading() (want backlogRange, ok bool) {
 
 // nextBacklogPage returns the page that the session needs, if any. Called with the lock held.
 func (c *Conn) nextBacklogPage(cl *registry.Client) (want backlogRange, ok bool) {
+	if c.m.PausedForDrops() {
+		return want, false
+	}
 	want.newest = cl.Session().Number()
 	if number, ok := c.m.WantsReload(); ok {
 		return backlogRange{after: number - 1, before: math.MaxUint64, newest: want.newest, inflight: true}, true
@@ -159,10 +162,10 @@ func (c *Conn) backlogLoaded(want backlogRange, page []store.Entry, err error) (
 	}
 	c.lendBuffer()
 	if want.inflight {
-		c.m.Reloaded(time.Now(), want.after+1, page, &c.buf.own)
+		c.m.Reloaded(want.after+1, page, &c.buf.own)
 		return true
 	}
-	progress = c.m.Loaded(page, &c.buf.own) || len(page) == 0 && cl.Session().SkipToGap(want.after, want.before)
+	progress = c.m.Loaded(time.Now(), page, &c.buf.own) || len(page) == 0 && cl.Session().SkipToGap(want.after, want.before)
 	return cl.Session().CatchUp(want.before) || progress
 }
 

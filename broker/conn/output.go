@@ -156,6 +156,7 @@ func (c *Conn) flush(now time.Time) (after func()) {
 	assigns := false
 	c.checkPermissions()
 	c.requireVerdicts()
+	c.limitDrops()
 	for !c.ended {
 		if c.accepted() {
 			c.lendBuffer()
@@ -167,7 +168,7 @@ func (c *Conn) flush(now time.Time) (after func()) {
 		}
 	}
 	c.m.Taken(0)
-	if c.m.RateLimited() {
+	if c.m.Paused() {
 		c.arm()
 	}
 	c.chargeQueue(c.longQueueBytes())

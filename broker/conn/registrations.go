@@ -65,7 +65,7 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 	c.listener.logins.leave(c)
 	gaveUp := func() bool { return time.Since(began) > registrationTurn && c.gone() } // some clients never wait for CONNACK
 	releaseLarge := func() {}
-	if stored > smallConnect || grants > registry.LargeGrants || c.resumesMany() {
+	if stored > smallConnect || grants > registry.LargeGrants {
 		releaseLarge, _ = c.awaitLargeTurn(context.Background(), account, gaveUp) // only the context could fail
 	}
 	account.Registering.Lock()
@@ -89,22 +89,6 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 		return false
 	}
 	return true
-}
-
-// manyMessages is the number of messages in memory from which the resumption of a session counts as a large CONNECT. It may drop all
-// of them in one commit, because they have expired, or are too large or forbidden for the new connection.
-const manyMessages = 250
-
-// resumesMany reports whether the client has such a session on this node. Called without the lock.
-func (c *Conn) resumesMany() bool {
-	cl := c.srv.Registry.Get(c.info.Key)
-	if cl == nil {
-		return false
-	}
-	cl.Lock()
-	defer cl.Unlock()
-	st := cl.Session()
-	return st != nil && st.Recorded() && st.Inflight()+st.Queue.Len() >= manyMessages
 }
 
 // awaitLargeTurn waits until the client is one of largeConnects, and then until its tenant's commits have room or it gives up. The

@@ -147,6 +147,8 @@ type Listener struct {
 	infos  internTable[hook.ListenerInfo]
 	logins logins
 	slots  atomic.Pointer[ledger.Pool] // see Server.slots
+
+	largeLogins sync.Mutex // see Conn.Group
 }
 
 // acceptsIdentity reports whether a client is authenticated by its certificate alone.

@@ -191,14 +191,37 @@ func (c *Conn) manyFilters(n int) bool {
 	return n > filterChunk || n > tenantFilters && c.account() != nil
 }
 
-// Group implements engine.Grouped.
+// largeLogin is the input, in bytes, from which a packet before the login can take long to decode.
+const largeLogin = 4 << 10
+
+// Group implements engine.Grouped. The tenant is unknown until the login, so large packets before it count for their listener.
 func (c *Conn) Group() sync.Locker {
-	if c.client.Load() != nil { // until then the mountpoint may change
+	if c.client.Load() != nil {
 		if a := c.account(); a != nil {
 			return a.Processors
 		}
+	} else if c.unread.Load() >= largeLogin && len(c.srv.Tenants.All()) > 0 {
+		return &c.listener.largeLogins
 	}
 	return nil
+}
+
+// tenantDrops is the number of stored messages that a tenant's connection drops in one commit.
+const tenantDrops = 2000
+
+// limitDrops adapts session.Machine.LimitDrops to the tenant's commits. Called with the lock held.
+func (c *Conn) limitDrops() {
+	if !c.accepted() {
+		return
+	}
+	switch a := c.account(); {
+	case a == nil:
+		c.m.LimitDrops(0)
+	case a.FarBehind():
+		c.m.LimitDrops(1)
+	default:
+		c.m.LimitDrops(tenantDrops)
+	}
 }
 
 // withProcessor calls work. If that is costly, it first waits until the tenant has a processor for it. Costly work must not block, nor

@@ -135,7 +135,7 @@ func (m *Machine) pubcomp(p *packet.Pubcomp, b *store.Batch) error {
 		return m.unexpectedAck(packet.TypePubcomp, p.PacketID, action)
 	}
 	// An error here says that the client does not know the identifier: the message has reached it before,
-	// unless it was released without being sent, see dropOversized.
+	// unless it was released without being sent, see retransmit.
 	if p.Code.IsError() && !m.fits(time.Time{}, &f.item.Delivery, f.out()) {
 		m.end(f, mqtt.DropTooLarge, b)
 		return nil

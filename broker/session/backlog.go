@@ -3,6 +3,7 @@ package session
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/queue"
@@ -388,7 +389,7 @@ func (s *State) WantsLoad() (after, before uint64, wants bool) {
 // Loaded takes a page of the backlog into memory, in the order of the store. It drops messages
 // above the limit of a connected client, and skips those in flight. progress is false if the page
 // held nothing new.
-func (m *Machine) Loaded(page []store.Entry, b *store.Batch) (progress bool) {
+func (m *Machine) Loaded(now time.Time, page []store.Entry, b *store.Batch) (progress bool) {
 	l := ensure(&m.st.backlog)
 	for _, e := range page {
 		if e.Number <= l.after {
@@ -402,6 +403,7 @@ func (m *Machine) Loaded(page []store.Entry, b *store.Batch) (progress bool) {
 		if l.count <= l.drop {
 			l.drop--
 			m.Drop(e.Queued, mqtt.DropQueueFull, b)
+			m.paceDrop(now, &e.Queued, b, 0)
 		} else {
 			ensure(&m.st.Queue).Push(e.Queued, queue.Limits{Messages: -1})
 		}

@@ -143,7 +143,7 @@ func TestRemoveStored(t *testing.T) {
 				t.Errorf("lost %v, left %v", lost, b.Ops)
 			}
 		}
-		m.Loaded(page, &b)
+		m.Loaded(t0, page, &b)
 		if n, _ := st.Queued(); n != want || st.Queue.Len() != want || st.backlog.count != 0 {
 			t.Errorf("back=%t: %d queued, %d in memory, want %d", back, n, st.Queue.Len(), want)
 		}
@@ -164,7 +164,7 @@ func TestCatchUp(t *testing.T) {
 	if st.CatchUp(before) {
 		t.Fatal("a stored message was skipped")
 	}
-	m.Loaded([]store.Entry{{Queued: message(4, mqtt.AtLeastOnce)}}, &store.Batch{})
+	m.Loaded(t0, []store.Entry{{Queued: message(4, mqtt.AtLeastOnce)}}, &store.Batch{})
 	if !st.CatchUp(before) || st.backlog.len() != 0 {
 		t.Fatalf("%d messages are still in the backlog", st.backlog.len())
 	}
@@ -199,7 +199,7 @@ func TestBacklog_RemovalWhileConnected(t *testing.T) {
 	page := []store.Entry{{Queued: message(1, mqtt.AtLeastOnce)}, {Queued: message(2, mqtt.AtLeastOnce)}}
 	var b store.Batch
 	st.RemovalsStored(st.RemoveStored([]mqtt.Queued{page[0].Queued}, &b), true)
-	m.Loaded(page, &b)
+	m.Loaded(t0, page, &b)
 	if st.Queue.Len() != 1 || st.Queue.Next(false).Number != 2 || st.backlog.isGone(1) {
 		t.Errorf("%d messages are loaded, the number is kept: %v", st.Queue.Len(), st.backlog.isGone(1))
 	}

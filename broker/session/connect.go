@@ -174,7 +174,6 @@ func (m *Machine) Accept(now time.Time, st *State, a Accepted, b *store.Batch) *
 	if m.params.RetryInterval > 0 {
 		m.ensureExtra().nextRetry = now.Add(m.params.RetryInterval)
 	}
-	m.dropOversized(now, b)
 	if m.cfg.OverrideOnline {
 		m.keepBacklog()
 	} else if !m.params.KeepsQueue {

@@ -17,7 +17,7 @@ const softOutput = 64 << 10
 // that b stores waits in the queue until b is submitted. If messages need verdicts, each waits for
 // its own. Drops are tallied, and b gets what completes them in the store.
 func (m *Machine) Deliver(now time.Time, it mqtt.Queued, b *store.Batch) {
-	if !m.needsVerdicts && m.st.Queue.Len() == 0 && !m.resume && m.st.backlog.len() == 0 && !m.RateLimited() {
+	if !m.needsVerdicts && m.st.Queue.Len() == 0 && !m.resume && m.st.backlog.len() == 0 && !m.Paused() {
 		if it.Delivery.QoS == mqtt.AtMostOnce && m.assigning == 0 {
 			if m.out.pending() < int(m.cfg.MaxOutputBytes) {
 				m.emit(now, &it, nil, b)
@@ -190,7 +190,7 @@ func (m *Machine) Drop(it mqtt.Queued, r mqtt.DropReason, b *store.Batch) {
 
 // maySend reports whether one more message of that QoS may be sent.
 func (m *Machine) maySend(q mqtt.QoS) bool {
-	return !m.RateLimited() && (q == mqtt.AtMostOnce || m.hasQuota() && m.st.window.len() < maxID)
+	return !m.Paused() && (q == mqtt.AtMostOnce || m.hasQuota() && m.st.window.len() < maxID)
 }
 
 // overtakes reports whether a message of that QoS would overtake one that waits until its packet
@@ -220,7 +220,9 @@ func (m *Machine) Flow(now time.Time, b *store.Batch) (assigns bool) {
 		if it == nil || m.awaitsVerdict(it.Message) && !it.Message.Expired(now) {
 			break
 		}
-		m.emit(now, it, nil, b)
+		if !m.emit(now, it, nil, b) {
+			m.paceDrop(now, it, b, 0)
+		}
 		m.st.Queue.Skip(m.params.Online.LIFO)
 	}
 	assigns, m.assigns = m.assigns, false
@@ -240,17 +242,17 @@ func (m *Machine) next() *mqtt.Queued {
 	return it
 }
 
-// emit sends one message, or its replacement sent if that is not nil. It drops a message that has expired
-// or is too large. It does not change the queue.
-func (m *Machine) emit(now time.Time, it *mqtt.Queued, sent *mqtt.Message, b *store.Batch) {
+// emit sends one message, or its replacement sent if that is not nil. It drops a message that has expired,
+// is forbidden or too large, and then returns false. It does not change the queue.
+func (m *Machine) emit(now time.Time, it *mqtt.Queued, sent *mqtt.Message, b *store.Batch) bool {
 	msg := it.Message
 	if msg.Expired(now) { // [MQTT-3.3.2-5]
 		m.Drop(*it, mqtt.DropExpired, b)
-		return
+		return false
 	}
 	if m.forbidden(it) {
 		m.Drop(*it, mqtt.DropNoPermission, b)
-		return
+		return false
 	}
 	if sent != nil {
 		msg = sent
@@ -259,14 +261,14 @@ func (m *Machine) emit(now time.Time, it *mqtt.Queued, sent *mqtt.Message, b *st
 	if it.Delivery.QoS == mqtt.AtMostOnce {
 		if !m.encode(now, &it.Delivery, msg, 0, false) {
 			m.ensureTally().drop(*it, mqtt.DropTooLarge)
-			return
+			return false
 		}
 		m.ensureTally().Completed++
-		return
+		return true
 	}
 	if !m.fits(now, &it.Delivery, msg) { // [MQTT-3.1.2-25]
 		m.Drop(*it, mqtt.DropTooLarge, b)
-		return
+		return false
 	}
 	storeFirst := m.storesIDFirst(it.Delivery.QoS)
 	s := stepSent
@@ -280,12 +282,13 @@ func (m *Machine) emit(now time.Time, it *mqtt.Queued, sent *mqtt.Message, b *st
 	f.decided, f.sent = true, sent
 	if storeFirst {
 		m.assign(f, b)
-		return
+		return true
 	}
 	if !derived && m.st.stored { // nothing waits for it
 		m.st.putIdentifier(f, b)
 	}
 	m.encode(now, &it.Delivery, msg, f.id(), w.mayRepeat(it))
+	return true
 }
 
 // assign puts the packet identifier of a message into b; Assigned sends the message.

@@ -2,7 +2,6 @@ package session
 
 import (
 	"github.com/lunemq/lunemq/broker/mqtt"
-	"github.com/lunemq/lunemq/broker/store"
 )
 
 // Filter decides which messages a client may receive. It must not block.
@@ -37,23 +36,4 @@ func (m *Machine) withheld(topic string) bool {
 // forbidden reports whether the client may not receive a message of its session.
 func (m *Machine) forbidden(it *mqtt.Queued) bool {
 	return m.extra != nil && m.extra.filter != nil && (m.withheld(it.Message.Topic) || m.st.revoked(it.Message, it.Delivery.Share, m.extra.filter))
-}
-
-// dropForbidden drops the messages in flight that the filter does not permit. A QoS 2 message is released
-// instead, as in dropOversized. Messages that are still in the store are checked by a later call.
-func (m *Machine) dropForbidden(b *store.Batch) {
-	var gone []uint16
-	m.st.window.each(func(f *inflight) {
-		switch {
-		case f.onWire || f.step == stepReleased || f.step == stepDone || f.missing() || !m.forbidden(&f.item):
-		case f.awaited() == awaitsPubrec:
-			f.step = stepReleased
-			m.st.putRelease(f, b)
-		default:
-			gone = append(gone, f.id())
-		}
-	})
-	for _, id := range gone {
-		m.end(m.st.window.find(id), mqtt.DropNoPermission, b)
-	}
 }

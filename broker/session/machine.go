@@ -80,6 +80,7 @@ type Machine struct {
 	assigns       bool   // packet identifiers were added to a batch since the last Flow
 	resume        bool   // messages in flight from an earlier connection must be retransmitted
 	needsVerdicts bool   // see RequireVerdicts
+	dropLimit     uint16 // see LimitDrops
 
 	bridge      bool          // all subscriptions get No Local and Retain As Published
 	keepAlive   uint16        // seconds, 0 = off
@@ -208,7 +209,7 @@ func (m *Machine) NextDeadline() time.Time {
 	if m.extra != nil && !m.extra.nextRetry.IsZero() {
 		add(m.extra.nextRetry)
 	}
-	if m.RateLimited() {
+	if m.Paused() {
 		add(m.opened.Add(m.extra.rate.pausedUntil))
 	}
 	return d
@@ -253,8 +254,8 @@ func (m *Machine) Deadline(now time.Time) error {
 	if m.params.Lifetime > 0 && now.Sub(m.opened) >= m.params.Lifetime {
 		return mqtt.Errorf("session: lifetime", mqtt.AdministrativeAction, "max_connection_lifetime of %s has elapsed", m.params.Lifetime)
 	}
-	if m.RateLimited() && m.Since(now) >= m.extra.rate.pausedUntil {
-		m.extra.rate.pausedUntil = 0
+	if m.Paused() && m.Since(now) >= m.extra.rate.pausedUntil {
+		m.endPause(now)
 	}
 	if x := m.extra; x != nil && !x.nextRetry.IsZero() && !now.Before(x.nextRetry) {
 		m.retry(now)

@@ -1,12 +1,18 @@
 package session
 
-import "time"
+import (
+	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/store"
+)
 
 // deliveryRate is the state of Params.DeliveryRate. Times are relative to Machine.opened. It is no rate.Limiter because it runs
 // for each message; see BenchmarkPace in package tenancy, which has the same algorithm.
 type deliveryRate struct {
 	paidUntil   time.Duration // when the messages sent so far would have left at exactly that rate
 	pausedUntil time.Duration // 0 = messages may be sent; reset by Machine.Deadline
+	forDrops    bool          // the pause is for LimitDrops
 }
 
 const (
@@ -16,8 +22,8 @@ const (
 	minRatePause = 10 * time.Millisecond
 )
 
-// RateLimited reports whether messages must wait because of Params.DeliveryRate. NextDeadline then includes the end of the pause.
-func (m *Machine) RateLimited() bool { return m.extra != nil && m.extra.rate.pausedUntil != 0 }
+// Paused reports whether messages must wait because of Params.DeliveryRate or LimitDrops. NextDeadline then includes the end of the pause.
+func (m *Machine) Paused() bool { return m.extra != nil && m.extra.rate.pausedUntil != 0 }
 
 // countForRate counts a message that is sent.
 func (m *Machine) countForRate(now time.Time) {
@@ -40,4 +46,29 @@ func (m *Machine) withinRate(n int) int {
 		return n
 	}
 	return min(n, 1+m.params.DeliveryRate/int(time.Second/rateCredit))
+}
+
+// LimitDrops makes delivery pause briefly once a batch has n stored messages that were dropped instead of sent; 0 = never. Unlike sending,
+// dropping needs no work from the client, so nothing else limits its load on the store. A pause does not end while n is 1.
+func (m *Machine) LimitDrops(n uint16) { m.dropLimit = n }
+
+// PausedForDrops reports whether LimitDrops has paused delivery.
+func (m *Machine) PausedForDrops() bool { return m.Paused() && m.extra.rate.forDrops }
+
+// paceDrop applies LimitDrops to a dropped message. more is the number of drops that are neither tallied nor in b yet.
+func (m *Machine) paceDrop(now time.Time, it *mqtt.Queued, b *store.Batch, more int) {
+	stored := it.Delivery.QoS > mqtt.AtMostOnce && (m.st.stored || it.Delivery.Share != nil)
+	if stored && m.dropLimit > 0 && max(len(b.Ops), len(m.ensureTally().Drops))+more >= int(m.dropLimit) {
+		r := &m.ensureExtra().rate
+		r.pausedUntil, r.forDrops = max(r.pausedUntil, m.Since(now)+time.Millisecond), true
+	}
+}
+
+// endPause ends a pause whose time is over, or extends it for LimitDrops.
+func (m *Machine) endPause(now time.Time) {
+	if r := &m.extra.rate; r.forDrops && m.dropLimit == 1 {
+		r.pausedUntil = m.Since(now) + 2*minRatePause
+	} else {
+		r.pausedUntil, r.forDrops = 0, false
+	}
 }

@@ -11,28 +11,43 @@ import (
 // retransmit resends the messages in flight after a reconnect: PUBLISH with DUP, PUBREL, in the original order
 // and within the quota.
 //
-// Spec: MQTT 5.0 §4.4 [MQTT-4.4.0-1].
+// It drops those that this connection may not receive. For QoS 2 the client may hold the packet identifier, which must not
+// name another message before both sides have finished with it. Such a message is released instead.
+//
+// Spec: MQTT 5.0 §4.4 [MQTT-4.4.0-1], §3.1.2.11.4 [MQTT-3.1.2-24], [MQTT-3.1.2-25].
 func (m *Machine) retransmit(now time.Time, b *store.Batch) {
+	type drop struct {
+		id     uint16
+		reason mqtt.DropReason
+	}
+	var drops []drop
+	defer func() { // this changes the list
+		for _, d := range drops {
+			m.end(m.st.window.find(d.id), d.reason, b)
+		}
+	}()
 	list := m.st.window.all()
 	for i := range list {
 		f := &list[i]
 		if f.onWire || f.step == stepDone {
 			continue
 		}
-		if !m.hasQuota() || m.out.pending() >= softOutput || f.missing() || m.RateLimited() {
+		if !m.hasQuota() || m.out.pending() >= softOutput || f.missing() || m.Paused() {
 			return
 		}
-		if f.step != stepReleased && m.forbidden(&f.item) {
-			m.dropForbidden(b)
-			m.retransmit(now, b) // the list has changed
-			return
-		}
-		if f.undecided() {
-			if m.needsVerdicts {
-				return
+		if reason, refused := m.refusesAgain(now, f); refused {
+			m.paceDrop(now, &f.item, b, len(drops)+1)
+			if f.awaited() != awaitsPubrec {
+				drops = append(drops, drop{f.id(), reason})
+				continue
 			}
-			f.decided = true
+			f.step = stepReleased
+			m.st.putRelease(f, b)
 		}
+		if f.undecided() && m.needsVerdicts {
+			return
+		}
+		f.decided = true
 		m.putOnWire(now, f)
 		m.countForRate(now)
 		if f.step == stepAssigning { // never sent, and perhaps never stored
@@ -44,28 +59,15 @@ func (m *Machine) retransmit(now time.Time, b *store.Batch) {
 	m.resume = false
 }
 
-// dropOversized drops the messages in flight that are larger than the client accepts on this
-// connection. For QoS 2 the client may hold the packet identifier, which must not name another
-// message before both sides have finished with it. Such a message is released instead.
-//
-// Spec: MQTT 5.0 §3.1.2.11.4 [MQTT-3.1.2-24], [MQTT-3.1.2-25].
-func (m *Machine) dropOversized(now time.Time, b *store.Batch) {
-	if m.maxPacket == 0 {
-		return
-	}
-	var gone []uint16
-	m.st.window.each(func(f *inflight) {
-		switch {
-		case f.step == stepReleased || m.fits(now, &f.item.Delivery, f.out()):
-		case f.awaited() == awaitsPubrec:
-			f.step = stepReleased
-			m.st.putRelease(f, b)
-		default:
-			gone = append(gone, f.id())
-		}
-	})
-	for _, id := range gone {
-		m.end(m.st.window.find(id), mqtt.DropTooLarge, b)
+// refusesAgain reports whether the PUBLISH of a message in flight must not be repeated, and why.
+func (m *Machine) refusesAgain(now time.Time, f *inflight) (reason mqtt.DropReason, refused bool) {
+	switch {
+	case f.step == stepReleased:
+		return reason, false
+	case m.forbidden(&f.item):
+		return mqtt.DropNoPermission, true
+	default:
+		return mqtt.DropTooLarge, !m.fits(now, &f.item.Delivery, f.out())
 	}
 }
 

@@ -3,7 +3,6 @@ package session
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/queue"
@@ -163,7 +162,7 @@ func (m *Machine) WantsReload() (number uint64, wants bool) {
 
 // Reloaded takes the entries that the store has from the number of WantsReload on. If the store lacks
 // that message, it is dropped. b gets the completion of dropped messages.
-func (m *Machine) Reloaded(now time.Time, number uint64, page []store.Entry, b *store.Batch) {
+func (m *Machine) Reloaded(number uint64, page []store.Entry, b *store.Batch) {
 	messages := make(map[uint64]*mqtt.Message, len(page))
 	for _, e := range page {
 		messages[e.Number] = e.Message
@@ -177,5 +176,4 @@ func (m *Machine) Reloaded(now time.Time, number uint64, page []store.Entry, b *
 	if len(list) > 0 && list[0].missing() && list[0].item.Number == number {
 		m.end(&list[0], mqtt.DropStoreFailed, b)
 	}
-	m.dropOversized(now, b)
 }

@@ -65,7 +65,7 @@ func (m *Machine) Undecided() (q Undecided, ok bool) {
 // undecidedResumed returns the first message in flight that has not been sent again, if it needs a
 // verdict.
 func (m *Machine) undecidedResumed() (q Undecided, ok bool) {
-	if m.Suspended() || !m.hasQuota() || m.out.pending() >= softOutput {
+	if m.Suspended() || m.PausedForDrops() || !m.hasQuota() || m.out.pending() >= softOutput {
 		return q, false
 	}
 	list := m.st.window.all()
@@ -90,7 +90,7 @@ func (m *Machine) Decide(now time.Time, q Undecided, a Verdict, b *store.Batch) 
 		return
 	}
 	if q.Sent {
-		m.decideResumed(q, a, b)
+		m.decideResumed(now, q, a, b)
 		return
 	}
 	if m.resume || !m.maySend(q.Item.Delivery.QoS) || m.overtakes(q.Item.Delivery.QoS) {
@@ -101,8 +101,9 @@ func (m *Machine) Decide(now time.Time, q Undecided, a Verdict, b *store.Batch) 
 	case !ok:
 	case a.Drop:
 		m.Drop(it, mqtt.DropHook, b)
-	default:
-		m.emit(now, &it, a.Message, b)
+		m.paceDrop(now, &it, b, 0)
+	case !m.emit(now, &it, a.Message, b):
+		m.paceDrop(now, &it, b, 0)
 	}
 }
 
@@ -120,13 +121,14 @@ func (q *Undecided) matches(it mqtt.Queued) bool {
 // finished with it.
 //
 // Spec: MQTT 5.0 §4.3.3, §4.4.
-func (m *Machine) decideResumed(q Undecided, a Verdict, b *store.Batch) {
+func (m *Machine) decideResumed(now time.Time, q Undecided, a Verdict, b *store.Batch) {
 	f := m.st.window.find(seqID(q.seq))
 	if f == nil || f.seq != q.seq || f.onWire || !f.undecided() {
 		return
 	}
 	if a.Drop && q.Item.Delivery.QoS == mqtt.AtLeastOnce {
 		m.end(f, mqtt.DropHook, b)
+		m.paceDrop(now, &q.Item, b, 0)
 		return
 	}
 	f.decided = true

@@ -371,7 +371,8 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 		return
 	}
 	work.wentOffline, work.reason = true, mqtt.DropQueueFull
-	work.postponed = r.Tenants.Of(c.key.Mountpoint).FarBehind() && c.st.HoldsForGroup() // b must not wait: it has the session's record
+	behind := r.Tenants.Of(c.key.Mountpoint).FarBehind()
+	work.postponed = behind && c.st.HoldsForGroup() // b must not wait: it has the session's record
 	if !work.postponed {
 		work.moved = c.Removing(c.st.Unsent(nil, b), b)
 	}
@@ -381,7 +382,7 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 	if l.Shared || work.postponed || len(work.moved) > 0 { // the other members may lack room now
 		work.groups = c.groups()
 	}
-	if !l.Shared && !work.postponed && l.Messages == 0 && c.whenFull() == tenancy.DropNew { // with a backlog, the newest messages are not in memory
+	if !l.Shared && !behind && l.Messages == 0 && c.whenFull() == tenancy.DropNew { // with a backlog, the newest messages are not in memory
 		c.st.Queue.Trim(c.limits(), func(it mqtt.Queued) {
 			c.st.Complete(it, b)
 			work.dropped = append(work.dropped, it)
