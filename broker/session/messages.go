@@ -74,15 +74,15 @@ const fewInflight = 4
 // Each is added once, however often the client reconnects, because the store reads its message.
 //
 // If there are many, it only notes in the session's next record how far the queue was sent. Their identifiers follow from numberID,
-// or were stored when they were sent. Clients that disconnect together could otherwise keep the store busy for seconds.
+// or were stored when they were sent, as all are with lifo. Clients that disconnect together could otherwise keep the store busy for seconds.
 //
 // Spec: MQTT 5.0 §4.4 [MQTT-4.4.0-1].
-func (s *State) PutIdentifiers(b *store.Batch) {
+func (s *State) PutIdentifiers(b *store.Batch, lifo bool) {
 	w := s.window
 	if w != nil && w.len() == 0 {
 		w.sentBelow = 0
 	}
-	if !s.stored || w.len() == 0 {
+	if !s.stored || w.len() == 0 || lifo && w.len() > fewInflight {
 		return
 	}
 	if w.len() > fewInflight && !s.NameOnly() {

@@ -40,7 +40,7 @@ func TestPutIdentifiers_EachOnce(t *testing.T) {
 			sendStored(s)
 		}
 		var b store.Batch
-		if s.PutIdentifiers(&b); len(b.Ops) != sent {
+		if s.PutIdentifiers(&b, false); len(b.Ops) != sent {
 			t.Errorf("%d changes after %d further messages", len(b.Ops), sent)
 		}
 	}
@@ -55,9 +55,9 @@ func TestPutIdentifiers_AgainAfterAFailure(t *testing.T) {
 	s := new(State)
 	sendStored(s)
 	var first, second store.Batch
-	s.PutIdentifiers(&first)
+	s.PutIdentifiers(&first, false)
 	first.Submit(refusing{}, func(error) {})
-	if s.PutIdentifiers(&second); len(second.Ops) != 1 {
+	if s.PutIdentifiers(&second, false); len(second.Ops) != 1 {
 		t.Errorf("%d changes, want 1", len(second.Ops))
 	}
 }

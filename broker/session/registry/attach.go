@@ -371,6 +371,7 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 		return
 	}
 	work.wentOffline, work.reason = true, mqtt.DropQueueFull
+	c.st.PutIdentifiers(b, c.limits().LIFO) // first, because unsent messages may leave the queue and return
 	behind := r.Tenants.Of(c.key.Mountpoint).FarBehind()
 	work.postponed = behind && c.st.HoldsForGroup() // b must not wait: it has the session's record
 	if !work.postponed {
@@ -393,7 +394,6 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 		c.storeWill(nil, b) // the session record contains it
 		c.delayWill(now)
 	}
-	c.st.PutIdentifiers(b)
 	c.spillQueue(false)
 	if r.SpillsNow() || c.messages != nil && c.messages.retained > 0 { // that charge ends now
 		c.st.SpillInflight()

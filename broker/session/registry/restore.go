@@ -108,7 +108,7 @@ func (r *Registry) Restore(now time.Time, rec *store.Session, kept StoredQueue, 
 	c.restore(now, rec, kept, limits)
 	if kept.Sent > 0 && rec.Offline.IsZero() { // the session's next record says that the store has all identifiers
 		var b store.Batch
-		c.st.PutIdentifiers(&b)
+		c.st.PutIdentifiers(&b, limits.LIFO)
 		r.commit(&b, nil)
 	}
 	r.Metrics.QueueInitializedFromStorage.Inc(1)
