@@ -275,6 +275,7 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 		a.conn.lendBuffer()
 		cl.Session().Keep()
 		a.conn.resumePermissions(now, cl, a.reassess, a.unknownOrigins)
+		a.conn.limitBatches()
 		tooLarge = a.conn.m.Accept(now, cl.Session(), w, &a.conn.buf.own)
 	}
 	if err != nil || tooLarge != nil || admission.Decision != hook.OK {

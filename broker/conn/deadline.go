@@ -47,7 +47,7 @@ func (c *Conn) checkDeadlines(now time.Time) error {
 		return mqtt.Errorf("conn: connect", mqtt.MaximumConnectTime, "no complete CONNECT within mqtt_connect_timeout")
 	}
 	c.checkPermissions()
-	c.limitDrops()
+	c.limitBatches()
 	err := c.m.Deadline(now)
 	var e *mqtt.Error
 	if errors.As(err, &e) && e.Code == mqtt.KeepAliveTimeout {

@@ -69,3 +69,26 @@ func TestResume_ManyInFlight(t *testing.T) {
 		}
 	})
 }
+
+// TestResume_DropsWaitForTenant: a client returns with a small maximum packet size while its tenant's commits are far behind.
+func TestResume_DropsWaitForTenant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		connect := packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 1000, ReceiveMaximum: 20}
+		b := withTenant(t, brokertest.Options{})
+		c, _ := b.Connect(connect)
+		c.Subscribe(mqtt.AtLeastOnce, "t")
+		pub, _ := b.Connect(packet.Connect{ClientID: "pub"})
+		for range 600 {
+			pub.Publish(packet.Publish{Topic: "t", QoS: 1, Payload: make([]byte, 100)})
+		}
+		pub.Publish(packet.Publish{Topic: "t", QoS: 1, Payload: []byte("fits")})
+		b.Tenants.Of("acme").Uncommitted.Add(1 << 30)
+		connect.MaximumPacketSize = 80
+		c, _ = b.Connect(connect)
+		c.Quiet()
+		b.Tenants.Of("acme").Uncommitted.Add(-1 << 30)
+		if p := c.Take(); string(p.Payload) != "fits" {
+			t.Errorf("got %+v", p)
+		}
+	})
+}

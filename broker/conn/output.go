@@ -156,7 +156,7 @@ func (c *Conn) flush(now time.Time) (after func()) {
 	assigns := false
 	c.checkPermissions()
 	c.requireVerdicts()
-	c.limitDrops()
+	c.limitBatches()
 	for !c.ended {
 		if c.accepted() {
 			c.lendBuffer()

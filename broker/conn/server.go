@@ -148,7 +148,10 @@ type Listener struct {
 	logins logins
 	slots  atomic.Pointer[ledger.Pool] // see Server.slots
 
-	largeLogins sync.Mutex // see Conn.Group
+	largeLogins struct { // see Conn.Group
+		init       sync.Once
+		processors tenancy.Semaphore
+	}
 }
 
 // acceptsIdentity reports whether a client is authenticated by its certificate alone.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"sync"
 	"time"
 
@@ -201,26 +202,17 @@ func (c *Conn) Group() sync.Locker {
 			return a.Processors
 		}
 	} else if c.unread.Load() >= largeLogin && len(c.srv.Tenants.All()) > 0 {
-		return &c.listener.largeLogins
+		l := &c.listener.largeLogins
+		l.init.Do(func() { l.processors = make(tenancy.Semaphore, runtime.GOMAXPROCS(0)) })
+		return l.processors
 	}
 	return nil
 }
 
-// tenantDrops is the number of stored messages that a tenant's connection drops in one commit.
-const tenantDrops = 2000
-
-// limitDrops adapts session.Machine.LimitDrops to the tenant's commits. Called with the lock held.
-func (c *Conn) limitDrops() {
-	if !c.accepted() {
-		return
-	}
-	switch a := c.account(); {
-	case a == nil:
-		c.m.LimitDrops(0)
-	case a.FarBehind():
-		c.m.LimitDrops(1)
-	default:
-		c.m.LimitDrops(tenantDrops)
+// limitBatches adapts session.Machine.LimitBatches to the tenant's commits. Called with the lock held.
+func (c *Conn) limitBatches() {
+	if c.client.Load() != nil {
+		c.m.LimitBatches(c.account().BatchLimit())
 	}
 }
 

@@ -190,7 +190,7 @@ func (m *Machine) Drop(it mqtt.Queued, r mqtt.DropReason, b *store.Batch) {
 
 // maySend reports whether one more message of that QoS may be sent.
 func (m *Machine) maySend(q mqtt.QoS) bool {
-	return !m.Paused() && (q == mqtt.AtMostOnce || m.hasQuota() && m.st.window.len() < maxID)
+	return !m.Paused() && (q == mqtt.AtMostOnce || m.hasQuota() && m.mayAssign() && m.st.window.len() < maxID)
 }
 
 // overtakes reports whether a message of that QoS would overtake one that waits until its packet
@@ -336,5 +336,5 @@ func (m *Machine) trim(b *store.Batch) {
 		}
 		return
 	}
-	st.Queue.Trim(limit, func(it mqtt.Queued) { m.Drop(it, mqtt.DropQueueFull, b) })
+	st.Queue.Trim(limit, m.batchLimit, func(it mqtt.Queued) { m.Drop(it, mqtt.DropQueueFull, b) })
 }

@@ -80,7 +80,7 @@ type Machine struct {
 	assigns       bool   // packet identifiers were added to a batch since the last Flow
 	resume        bool   // messages in flight from an earlier connection must be retransmitted
 	needsVerdicts bool   // see RequireVerdicts
-	dropLimit     uint16 // see LimitDrops
+	batchLimit    uint16 // see LimitBatches
 
 	bridge      bool          // all subscriptions get No Local and Retain As Published
 	keepAlive   uint16        // seconds, 0 = off

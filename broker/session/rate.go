@@ -12,7 +12,7 @@ import (
 type deliveryRate struct {
 	paidUntil   time.Duration // when the messages sent so far would have left at exactly that rate
 	pausedUntil time.Duration // 0 = messages may be sent; reset by Machine.Deadline
-	forDrops    bool          // the pause is for LimitDrops
+	forDrops    bool          // the pause is for LimitBatches
 }
 
 const (
@@ -22,7 +22,7 @@ const (
 	minRatePause = 10 * time.Millisecond
 )
 
-// Paused reports whether messages must wait because of Params.DeliveryRate or LimitDrops. NextDeadline then includes the end of the pause.
+// Paused reports whether messages must wait because of Params.DeliveryRate or LimitBatches. NextDeadline then includes the end of the pause.
 func (m *Machine) Paused() bool { return m.extra != nil && m.extra.rate.pausedUntil != 0 }
 
 // countForRate counts a message that is sent.
@@ -48,25 +48,29 @@ func (m *Machine) withinRate(n int) int {
 	return min(n, 1+m.params.DeliveryRate/int(time.Second/rateCredit))
 }
 
-// LimitDrops makes delivery pause briefly once a batch has n stored messages that were dropped instead of sent; 0 = never. Unlike sending,
-// dropping needs no work from the client, so nothing else limits its load on the store. A pause does not end while n is 1.
-func (m *Machine) LimitDrops(n uint16) { m.dropLimit = n }
+// LimitBatches limits the changes to the store that need no work from the client; 0 = no limit. Up to n packet identifiers wait for
+// their commit, and Accept drops up to n messages. Delivery pauses briefly once a batch has n messages that were dropped instead of
+// sent. That pause does not end while n is 1.
+func (m *Machine) LimitBatches(n uint16) { m.batchLimit = n }
 
-// PausedForDrops reports whether LimitDrops has paused delivery.
+// mayAssign reports whether LimitBatches allows one more packet identifier. The Flow after Assigned continues.
+func (m *Machine) mayAssign() bool { return m.batchLimit == 0 || m.assigning < m.batchLimit }
+
+// PausedForDrops reports whether LimitBatches has paused delivery.
 func (m *Machine) PausedForDrops() bool { return m.Paused() && m.extra.rate.forDrops }
 
-// paceDrop applies LimitDrops to a dropped message. more is the number of drops that are neither tallied nor in b yet.
+// paceDrop applies LimitBatches to a dropped message. more is the number of drops that are neither tallied nor in b yet.
 func (m *Machine) paceDrop(now time.Time, it *mqtt.Queued, b *store.Batch, more int) {
 	stored := it.Delivery.QoS > mqtt.AtMostOnce && (m.st.stored || it.Delivery.Share != nil)
-	if stored && m.dropLimit > 0 && max(len(b.Ops), len(m.ensureTally().Drops))+more >= int(m.dropLimit) {
+	if stored && m.batchLimit > 0 && max(len(b.Ops), len(m.ensureTally().Drops))+more >= int(m.batchLimit) {
 		r := &m.ensureExtra().rate
 		r.pausedUntil, r.forDrops = max(r.pausedUntil, m.Since(now)+time.Millisecond), true
 	}
 }
 
-// endPause ends a pause whose time is over, or extends it for LimitDrops.
+// endPause ends a pause whose time is over, or extends it for LimitBatches.
 func (m *Machine) endPause(now time.Time) {
-	if r := &m.extra.rate; r.forDrops && m.dropLimit == 1 {
+	if r := &m.extra.rate; r.forDrops && m.batchLimit == 1 {
 		r.pausedUntil = m.Since(now) + 2*minRatePause
 	} else {
 		r.pausedUntil, r.forDrops = 0, false

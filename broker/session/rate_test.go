@@ -8,8 +8,8 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// TestLimitDrops: a client returns and accepts none of its 20 messages in flight and 10 queued ones.
-func TestLimitDrops(t *testing.T) {
+// TestLimitBatches_Drops: a client returns and accepts none of its 20 messages in flight and 10 queued ones.
+func TestLimitBatches_Drops(t *testing.T) {
 	m, st := connected(t, mqtt.V5, nil)
 	for n := range uint64(30) {
 		m.Deliver(t0, message(n+1, mqtt.AtLeastOnce), new(store.Batch))
@@ -25,7 +25,7 @@ func TestLimitDrops(t *testing.T) {
 	}{{1, 1}, {1, 0}, {8, 8}, {8, 8}, {8, 8}, {1, 0}, {8, 5}} {
 		var b store.Batch
 		now := t0.Add(time.Duration(i) * time.Second)
-		m.LimitDrops(step.limit)
+		m.LimitBatches(step.limit)
 		if err := m.Deadline(now); err != nil {
 			t.Fatal(err)
 		}
@@ -35,6 +35,24 @@ func TestLimitDrops(t *testing.T) {
 		}
 		if m.Backlogged() == m.NextDeadline().IsZero() {
 			t.Errorf("step %d: backlogged=%t, deadline %v", i, m.Backlogged(), m.NextDeadline())
+		}
+	}
+}
+
+func TestLimitBatches_Identifiers(t *testing.T) {
+	m, st := connected(t, mqtt.V5, nil)
+	st.stored = true
+	m.LimitBatches(4)
+	for n := range uint64(10) {
+		m.Deliver(t0, message(n+1, mqtt.ExactlyOnce), new(store.Batch))
+	}
+	for _, want := range []int{4, 4, 2} {
+		var b store.Batch
+		m.Flow(t0, &b)
+		m.Flow(t0, &b)
+		m.Assigned(t0, m.Assigning())
+		if sent := len(received(t, m)); sent != want || len(b.Ops) != want {
+			t.Errorf("%d sent after %d changes, want %d", sent, len(b.Ops), want)
 		}
 	}
 }

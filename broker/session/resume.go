@@ -32,7 +32,7 @@ func (m *Machine) retransmit(now time.Time, b *store.Batch) {
 		if f.onWire || f.step == stepDone {
 			continue
 		}
-		if !m.hasQuota() || m.out.pending() >= softOutput || f.missing() || m.Paused() {
+		if !m.hasQuota() || !m.mayAssign() || m.out.pending() >= softOutput || f.missing() || m.Paused() {
 			return
 		}
 		if reason, refused := m.refusesAgain(now, f); refused {

@@ -65,3 +65,15 @@ func (a *Account) UntilCommitted(bytes int64) (done func(error)) {
 		a.Surcharge.Add(-bytes)
 	}
 }
+
+// BatchLimit returns how many stored messages a session may drop, or prepare for sending, in one commit. It is 1 while the tenant is
+// FarBehind, and 0, which means no limit, for nil.
+func (a *Account) BatchLimit() uint16 {
+	switch {
+	case a == nil:
+		return 0
+	case a.FarBehind():
+		return 1
+	}
+	return 2000
+}

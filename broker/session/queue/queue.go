@@ -183,9 +183,13 @@ func (q *Queue) Take(lifo bool, is func(mqtt.Queued) bool) (it mqtt.Queued, ok b
 }
 
 // Trim passes messages to drop until the queue is within l: with LIFO the oldest first, else the newest
-// first.
-func (q *Queue) Trim(l Limits, drop func(mqtt.Queued)) {
-	for q.Len() > 0 && (l.Messages >= 0 && q.count > l.Messages || l.Bytes > 0 && q.bytes > l.Bytes) {
+// first. It stops after most messages, unless that is 0.
+func (q *Queue) Trim(l Limits, most uint16, drop func(mqtt.Queued)) {
+	keep := 0
+	if most > 0 {
+		keep = max(0, q.Len()-int(most))
+	}
+	for q.Len() > keep && (l.Messages >= 0 && q.count > l.Messages || l.Bytes > 0 && q.bytes > l.Bytes) {
 		it, _ := q.Pop(!l.LIFO)
 		drop(it)
 	}

@@ -57,7 +57,7 @@ func TestPush_Limits(t *testing.T) {
 	if b.Bytes() > 1000 || b.Bytes() < 800 {
 		t.Errorf("%d bytes", b.Bytes())
 	}
-	b.Trim(Limits{Messages: 1}, func(mqtt.Queued) {})
+	b.Trim(Limits{Messages: 1}, 0, func(mqtt.Queued) {})
 	if it := b.Next(false); b.Len() != 1 || it.Number != 0 {
 		t.Errorf("trim left %d, first %d", b.Len(), it.Number)
 	}

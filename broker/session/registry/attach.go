@@ -185,6 +185,9 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		}
 	} else if !isNew && tookOver {
 		work.wentOffline = true
+		if n.Offline.LIFO && !c.limits().LIFO { // the next disconnect takes all identifiers as stored
+			c.st.PutIdentifiers(b, false)
+		}
 	}
 	if isNew || ends {
 		after := r.reached.Load()
@@ -372,8 +375,8 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 	}
 	work.wentOffline, work.reason = true, mqtt.DropQueueFull
 	c.st.PutIdentifiers(b, c.limits().LIFO) // first, because unsent messages may leave the queue and return
-	behind := r.Tenants.Of(c.key.Mountpoint).FarBehind()
-	work.postponed = behind && c.st.HoldsForGroup() // b must not wait: it has the session's record
+	tenant := r.Tenants.Of(c.key.Mountpoint)
+	work.postponed = tenant.FarBehind() && c.st.HoldsForGroup() // b must not wait: it has the session's record
 	if !work.postponed {
 		work.moved = c.Removing(c.st.Unsent(nil, b), b)
 	}
@@ -383,8 +386,8 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 	if l.Shared || work.postponed || len(work.moved) > 0 { // the other members may lack room now
 		work.groups = c.groups()
 	}
-	if !l.Shared && !behind && l.Messages == 0 && c.whenFull() == tenancy.DropNew { // with a backlog, the newest messages are not in memory
-		c.st.Queue.Trim(c.limits(), func(it mqtt.Queued) {
+	if !l.Shared && !work.postponed && l.Messages == 0 && c.whenFull() == tenancy.DropNew { // with a backlog, the newest messages are not in memory
+		c.st.Queue.Trim(c.limits(), tenant.BatchLimit(), func(it mqtt.Queued) {
 			c.st.Complete(it, b)
 			work.dropped = append(work.dropped, it)
 		})

@@ -17,6 +17,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/portguard"
 	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 )
 
@@ -109,6 +110,23 @@ func TestGate_ListenersTakeTurns(t *testing.T) {
 		}
 		<-time.After(time.Minute)
 	})
+}
+
+// TestGate_KnownAddressHasOwnLane: a tenant completes its HTTPS handshake while strangers fill their lane.
+func TestGate_KnownAddressHasOwnLane(t *testing.T) {
+	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.Gate, s.Guard = newGate(1), new(portguard.DefaultLimits()) })
+	for round := range 2 {
+		c, err := tls.Dial("tcp", x.Addr().String(), &tls.Config{InsecureSkipVerify: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		a := <-x.arrivals
+		portguard.Of(a.Conn).ProtectFor("acme")
+		_, _ = c.Close(), a.Close()
+		if round == 0 {
+			x.spec.Gate.slots <- struct{}{}
+		}
+	}
 }
 
 func TestGate_ListenerCannotHoldAllCertificateChecks(t *testing.T) {

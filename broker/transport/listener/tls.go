@@ -71,7 +71,10 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	case err != nil:
 		return fmt.Errorf("tls: no handshake: %w", err)
 	}
-	from := &handshakeConn{Conn: socket.WithRawCalls(e.conn), unread: header, hello: header, last: make([]byte, 0, alertSize)}
+	from := &handshakeConn{Conn: e.conn, unread: header, hello: header, last: make([]byte, 0, alertSize)}
+	if e.listener.guard == nil { // otherwise countedConn.Read must see the input
+		from.Conn = socket.WithRawCalls(e.conn)
+	}
 	limit := e.peer.Since.Add(s.timeout)
 	latest := limit.Add(2 * s.timeout) // to which waiting for slots can move the limit
 	from.gate = e.gate()

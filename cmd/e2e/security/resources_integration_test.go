@@ -818,6 +818,24 @@ var floods = []resource{
 		}
 		return refused(1000, func(i int) error { return c.publish(fmt.Sprint("r/", i), noise[:largePayload], true) })
 	}},
+	{name: "messages in flight that no longer fit", exhaust: func(x *tenant) bool {
+		const clients, messages = 8, 60_000
+		x.resumes = true
+		for i := range clients {
+			c, err := x.connect(packet.Connect{ClientID: fmt.Sprint(i), SessionExpiry: 3600, ReceiveMaximum: messages})
+			x.check(cmp.Or(err, c.subscribe("t")))
+			go c.discard()
+		}
+		x.client().retainAll(messages, func(int) (string, []byte) { return "t", noise[:80] })
+		var returning sync.WaitGroup
+		for i := range clients {
+			returning.Go(func() {
+				_, _ = x.connect(packet.Connect{ClientID: fmt.Sprint(i), SessionExpiry: 3600, MaximumPacketSize: 80})
+			})
+		}
+		returning.Wait()
+		return timetest.Until(time.Minute, func() bool { return x.counted("queue_message_drop") >= clients*messages })
+	}},
 	{name: "receivers", exhaust: func(x *tenant) bool {
 		c, err := x.connect(packet.Connect{SessionExpiry: 3600})
 		x.check(err)
@@ -1245,6 +1263,7 @@ func compressedBirth(metrics int) []byte {
 
 // tenant is a user and the API key of a tenant.
 type tenant struct {
+	resumes         bool // its clients connect without Clean Start
 	t               *testing.T
 	broker          *e2etest.Process
 	name, key, user string
@@ -1441,7 +1460,7 @@ func (x *tenant) connect(p packet.Connect) (peer, error) {
 	x.t.Cleanup(func() { _ = nc.Close() })
 	c := peer{client.New(nc, mqtt.V5)}
 	c.Timeout = time.Minute
-	p.Version, p.ClientID, p.CleanStart = mqtt.V5, cmp.Or(p.ClientID, rand.Text()), true
+	p.Version, p.ClientID, p.CleanStart = mqtt.V5, cmp.Or(p.ClientID, rand.Text()), !x.resumes
 	p.HasSessionExpiry = p.SessionExpiry > 0
 	p.HasPassword = true
 	if p.Password == nil {

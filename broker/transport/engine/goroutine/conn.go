@@ -14,7 +14,7 @@ type conn struct {
 	server  *server
 	nc      engine.NetConn
 	handler engine.Handler // set by start, constant afterwards
-	grouped atomic.Bool    // the handler has had a group, see engine.Grouped
+	grouped atomic.Bool    // the handler has a group, see engine.Grouped
 
 	// Owned by the reader.
 	in      inbuf

@@ -62,8 +62,9 @@ func (c *conn) loop() (idle bool) {
 
 // receiveInGroup passes the input to the handler, see engine.Grouped.
 func (c *conn) receiveInGroup(now time.Time) (n int, park bool) {
-	if group := engine.GroupOf(c.handler); group != nil {
-		c.grouped.Store(true)
+	group := engine.GroupOf(c.handler)
+	c.grouped.Store(group != nil)
+	if group != nil {
 		group.Lock()
 		defer group.Unlock()
 		now = time.Now()
