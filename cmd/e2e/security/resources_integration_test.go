@@ -834,7 +834,7 @@ var floods = []resource{
 			})
 		}
 		returning.Wait()
-		return timetest.Until(time.Minute, func() bool { return x.counted("queue_message_drop") >= clients*messages })
+		return timetest.Until(time.Minute, func() bool { return x.counted("tenant_messages_dropped") >= clients*messages })
 	}},
 	{name: "receivers", exhaust: func(x *tenant) bool {
 		c, err := x.connect(packet.Connect{SessionExpiry: 3600})
