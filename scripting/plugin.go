@@ -117,7 +117,7 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		Resources: p.resources, HookErrors: &host.Metrics.HookErrors, Host: libraries, CacheDir: compiledDir(cfg),
 		Changed: host.HooksChanged, AwaitChain: host.AwaitHooks, Replaced: func() { host.ForgetRefusals() },
 		Spans: host.Spans(), Notifications: host.TenantPool("script_notifications", 16), Calls: p.tenants.callPool(host),
-		States: host.TenantPool("script_states", 8), Instances: host.TenantPool("script_instances", 8)})
+		States: host.TenantPool("script_states", 8), Instances: host.TenantPool("script_instances", 8), SetAside: host.Ledger().SetAside})
 	if err != nil {
 		libraries.Close()
 		return err

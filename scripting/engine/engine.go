@@ -39,6 +39,8 @@ type Deps struct {
 	Notifications, Calls fair.Pool
 	// States is the memory of the states that calls for tenants create, and Instances what they leave in WebAssembly instances.
 	States, Instances fair.Pool
+	// SetAside is ledger.Ledger.SetAside, for loaded scripts and their uncharged states. It may be nil.
+	SetAside func(bytes int64)
 	// Inline makes the engine call observing hooks synchronously, even for scripts that may block. Timers are then
 	// called only by RunTimer.
 	Inline bool

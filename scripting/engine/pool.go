@@ -50,6 +50,8 @@ type pool struct {
 	memory     fair.Pool
 	stateBytes int64
 	uncharged  int64
+	// neverBlocks is set if calls only compute. Further states would then gain a tenant nothing, so it cannot create any.
+	neverBlocks bool
 
 	wish       atomic.Pointer[wish] // see claim
 	retired    atomic.Bool
@@ -138,6 +140,9 @@ func (p *pool) take(tenant string, timeout time.Duration) (*instance, error) {
 func (p *pool) reserve(tenant string, n int64) (memory *ledger.Hold, ok bool) {
 	if tenant == "" || p.keep || n <= p.uncharged {
 		return nil, true
+	}
+	if p.neverBlocks {
+		return nil, false
 	}
 	memory = p.memory.Hold(tenant)
 	return memory, memory.Reserve(p.stateBytes) == nil

@@ -226,7 +226,8 @@ func TestPool_NewStatesAreCharged(t *testing.T) {
 		"a.wasm": string(wasmtest.Module{Pages: size >> 16, Functions: []wasmtest.Function{wasmtest.Hook("auth_on_publish", wasmtest.Answer(0, 0)...)}}.Bytes()),
 	} {
 		memory, tenants := tenantPool(4 * size)
-		r := startClockFor(t, Deps{States: tenants}, name, script, func(c *Config) { c.MaxStates = maxStates })
+		var aside int64
+		r := startClockFor(t, Deps{States: tenants, SetAside: func(n int64) { aside += n }}, name, script, func(c *Config) { c.MaxStates = maxStates })
 		p := r.script(name).current.Load().pool
 		var taken []*instance
 		take := func(tenant string) error {
@@ -240,7 +241,10 @@ func TestPool_NewStatesAreCharged(t *testing.T) {
 			_ = take("acme")
 		}
 		charged := int64(len(taken)) - p.uncharged
-		if charged < 1 || charged > 3 || memory.UsedIn("acme") < charged*size {
+		if aside < p.uncharged*size {
+			t.Errorf("%s: %d bytes are set aside for %d states", name, aside, p.uncharged)
+		}
+		if (charged == 0) != isWasm(name) || charged > 3 || memory.UsedIn("acme") < charged*size {
 			t.Errorf("%s: the tenant has created %d further states, and %d bytes are charged", name, charged, memory.UsedIn("acme"))
 		}
 		before := memory.Used()
@@ -254,7 +258,7 @@ func TestPool_NewStatesAreCharged(t *testing.T) {
 			t.Errorf("%s: %d bytes are charged for the replacements, want %d", name, n, before)
 		}
 		r.Close()
-		if n := memory.Used(); n != 0 {
+		if n := memory.Used() + aside; n != 0 {
 			t.Errorf("%s: %d bytes are charged after the end", name, n)
 		}
 	}

@@ -75,8 +75,9 @@ type version struct {
 	has        [slots]bool
 	topics     hookTopics
 	dialect    dialect
-	usesCache  bool  // it mentions auth_cache
-	stateBytes int64 // memory of a new state
+	usesCache  bool         // it mentions auth_cache
+	stateBytes int64        // memory of a new state
+	aside      atomic.Int64 // see setAside
 	pool       *pool
 	// registerPool has the instances for auth_on_register and on_auth, so that slow registrations do
 	// not use the instances of other calls. It equals pool if the script keeps its state or never
@@ -166,7 +167,22 @@ func (e *Engine) newVersion(cfg *Config, name string, f source) (*version, error
 		v.retire()
 		return nil, err
 	}
+	resident := v.stateBytes * min(int64(len(v.pool.free)), max(int64(advance), v.pool.uncharged))
+	if isWasm(name) {
+		resident += compiledPerByte * int64(len(f.text))
+	}
+	v.setAside(resident)
 	return v, nil
+}
+
+// compiledPerByte is about the memory that a WebAssembly module needs for each byte of its file, measured with modules in Go.
+const compiledPerByte = 12
+
+// setAside reports the memory that the version keeps for no tenant, in bytes.
+func (v *version) setAside(bytes int64) {
+	if report := v.engine.deps.SetAside; report != nil {
+		report(bytes - v.aside.Swap(bytes))
+	}
 }
 
 // compile compiles a file as Lua or WebAssembly, depending on its extension.
@@ -192,6 +208,7 @@ func (v *version) newPool() *pool {
 	p := newPool(v.cfg.Load().MaxStates, maxWaitingCalls, grow)
 	// One for each processor, and one for a hook that a script's own message calls.
 	p.memory, p.stateBytes, p.uncharged = v.engine.deps.States, v.stateBytes, int64(runtime.GOMAXPROCS(0))+1
+	_, p.neverBlocks = v.program.(wasmProgram)
 	p.replace = v.engine.observers.inBackground
 	p.failed = func(err error) { v.engine.deps.Log.Error("script error", "script", v.name, "err", err) }
 	return p
@@ -219,6 +236,7 @@ func (v *version) instanceCount() int64 {
 
 // retire takes the version out of service. Calls in progress complete.
 func (v *version) retire() {
+	v.setAside(0)
 	v.clearAlarms()
 	v.callbacks.retire()
 }

@@ -29,6 +29,7 @@ type Instance struct {
 	functions []api.Function  // by the index of the hook
 	reserve   api.Function
 	variables []api.MutableGlobal
+	stackLeft api.MutableGlobal // meter.Stack
 	*host
 	callContext context.Context // has the host, for hostFunctions
 
@@ -170,7 +171,7 @@ func (in *Instance) failed(err error, name string) error {
 	if err != nil {
 		text = err.Error()
 	}
-	if left := in.raw.ExportedGlobal(meter.Stack); int64(left.Get()) < 0 {
+	if int64(in.stackLeft.Get()) < 0 {
 		text = strings.Replace(text, "unreachable", "stack overflow", 1)
 	}
 	text, stack, _ := strings.Cut(text, "\nwasm stack trace:\n")
@@ -212,6 +213,12 @@ func (in *Instance) Steps() int64 { return in.budget.steps() / speedOverLua }
 func (in *Instance) Reset() bool {
 	in.memory.end()
 	in.budget.ctx = nil // it may refer to the Instance
+	if left := in.stackLeft.Get(); left != meter.MaxStack {
+		if left%2 == 1 && !in.raw.IsClosed() {
+			in.bind() // frees the large stack
+		}
+		in.stackLeft.Set(meter.MaxStack)
+	}
 	if in.port.Caller.Tenant {
 		in.broken = !in.endForTenant()
 	} else if in.broken {
@@ -232,5 +239,6 @@ func (in *Instance) Close() {
 	in.port.Close()
 	in.tenants.dropCheckpoint()
 	in.tenants.releaseAbove(0)
+	in.cleanup.Stop() // it would keep the memory for one more collection
 	_ = in.raw.Close(context.Background())
 }

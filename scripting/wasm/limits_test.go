@@ -2,6 +2,7 @@ package wasm
 
 import (
 	"context"
+	"fmt"
 	"runtime"
 	"slices"
 	"strings"
@@ -104,14 +105,24 @@ func TestRestore_Smaller(t *testing.T) {
 	}
 }
 
-// TestRestore_Stack: an instance does not keep the stack of a call that has overflowed it.
-func TestRestore_Stack(t *testing.T) {
+// TestReset_Stack: an instance does not keep the stack of a deep call, whether that has overflowed it or not.
+func TestReset_Stack(t *testing.T) {
+	t.Run("overflow", func(t *testing.T) { recurse(t, nil, "stack overflow") })
+	t.Run("deep", func(t *testing.T) {
+		address := wasmtest.Const(wasmtest.DataAt)
+		depth := slices.Concat(address, []byte{0x28, 2, 0})
+		recurse(t, slices.Concat(address, depth, wasmtest.Const(1), []byte{0x6a, 0x36, 2, 0}, // depth++
+			depth, wasmtest.Const(20_000), []byte{0x4a, 0x04, 0x40}, wasmtest.Answer(0, 0), []byte{0x0f, 0x0b}), "<nil>")
+	})
+}
+
+// recurse calls a hook that begins with body, and then calls itself with operands that it needs afterwards.
+func recurse(t *testing.T, body []byte, want string) {
 	const operands = 100
-	var body []byte // calls itself with operands that it needs afterwards
 	for i := range operands {
 		body = slices.Concat(body, []byte{0x20, 0}, wasmtest.Const(4*i), []byte{0x6a, 0x28, 2, 0})
 	}
-	body = slices.Concat(body, []byte{0x20, 0, 0x10, 0, 0xa7}, slices.Repeat([]byte{0x6a}, operands), []byte{0xad})
+	body = slices.Concat(body, []byte{0x20, 0, 0x10, 0, 0xa7}, slices.Repeat([]byte{0x6a}, operands), wasmtest.Const(1), []byte{0x71, 0xad})
 	in := newInstance(t, wasmtest.Module{Functions: []wasmtest.Function{wasmtest.Hook("auth_on_publish", body...)}})
 	heap := func() int64 {
 		var m runtime.MemStats
@@ -120,7 +131,7 @@ func TestRestore_Stack(t *testing.T) {
 		return int64(m.HeapAlloc)
 	}
 	before := heap()
-	if err := publish(in, sandbox.Limits{Memory: 16 << 20}); err == nil || !strings.Contains(err.Error(), "stack overflow") || !in.Reset() {
+	if err := publish(in, sandbox.Limits{Memory: 16 << 20}); !strings.Contains(fmt.Sprint(err), want) || !in.Reset() {
 		t.Fatalf("got %v", err)
 	}
 	if n := heap() - before; n > 1<<20 {

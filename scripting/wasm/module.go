@@ -247,6 +247,7 @@ func (in *Instance) instantiate() error {
 	}
 	in.raw, in.cleanup = raw, runtime.AddCleanup(in, func(raw api.Module) { _ = raw.Close(context.Background()) }, raw)
 	in.budget.counter = raw.ExportedGlobal(meter.Counter).(api.MutableGlobal)
+	in.stackLeft = raw.ExportedGlobal(meter.Stack).(api.MutableGlobal)
 	in.variables = variablesOf(raw)
 	in.bind()
 	return nil

@@ -55,11 +55,6 @@ func (in *Instance) restore(s *snapshot) bool {
 	for i, g := range in.variables {
 		g.Set(s.variables[i])
 	}
-	stack := in.raw.ExportedGlobal(meter.Stack).(api.MutableGlobal)
-	if int64(stack.Get()) < 0 {
-		in.bind() // frees the large stack
-	}
-	stack.Set(meter.MaxStack)
 	in.args.address, in.args.size = s.address, s.size
 	return true
 }

@@ -65,6 +65,7 @@ type Ledger struct {
 	ShortDisk func() (free, minFree int64)
 
 	absent       atomic.Int64 // see SetAbsentNodes
+	aside        atomic.Int64 // see SetAside
 	tenantMemory *Pool
 	replicated   *Pool // see LimitReplicated
 	disk         diskPools

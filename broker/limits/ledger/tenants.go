@@ -29,9 +29,14 @@ const (
 func (l *Ledger) LimitTenants(limit func() int64) {
 	l.tenantMemory = l.Pool(Budget{Name: "tenant_memory", Resource: Memory, Separate: true, Limit: func() int64 {
 		n := limit()
-		return (n - min(brokerBytes, n/2)) / 3 * 2 // the last third is for garbage and the default mountpoint
+		n -= min(brokerBytes, n/2)
+		return (n - min(l.aside.Load(), n/2)) / 3 * 2 // the last third is for garbage and the default mountpoint
 	}})
 }
+
+// SetAside lowers TenantMemory, by half at most, because a plugin keeps so many more bytes for no client, such as loaded code.
+// A negative number returns them.
+func (l *Ledger) SetAside(bytes int64) { l.aside.Add(bytes) }
 
 // TenantMemory returns the pool that has the sum of all other memory pools, without the default mountpoint. Their limits
 // add up to more than memory_limit, so a tenant has a share of this one too. It is nil before LimitTenants.

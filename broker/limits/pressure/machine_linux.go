@@ -2,6 +2,7 @@ package pressure
 
 import (
 	"os"
+	"runtime/metrics"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,8 +39,17 @@ func memTotal() int64 {
 // resident returns the bytes of the process in memory and swap. 0 means unknown.
 func resident() int64 { return statusBytes("VmRSS", "VmSwap") }
 
-// residentFiles returns the part of that which Go's own limit does not count: the program and mapped files.
-func residentFiles() int64 { return statusBytes("RssFile", "RssShmem") }
+// outsideRuntime returns the part of that which Go's own limit does not count: the program, mapped files, and memory that
+// libraries have mapped, such as the machine code of WebAssembly.
+func outsideRuntime() int64 {
+	ofRuntime := func() int64 {
+		s := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+		metrics.Read(s)
+		return int64(s[0].Value.Uint64() - s[1].Value.Uint64())
+	}
+	before, anonymous, after := ofRuntime(), statusBytes("RssAnon"), ofRuntime()
+	return statusBytes("RssFile", "RssShmem") + max(0, anonymous-max(before, after))
+}
 
 // SocketMemory returns the bytes that the kernel uses for the buffers of all TCP sockets of the machine, and whether that is known.
 func SocketMemory() (bytes int64, known bool) {

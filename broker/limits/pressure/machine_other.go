@@ -15,7 +15,7 @@ func diskSpace(string) (free, size int64, err error) {
 	return 0, 0, errors.New("pressure: free disk space cannot be determined on this system")
 }
 
-func residentFiles() int64 { return 0 }
+func outsideRuntime() int64 { return 0 }
 
 // SocketMemory is not known on this system.
 func SocketMemory() (bytes int64, known bool) { return 0, false }

@@ -107,7 +107,7 @@ func NewWithMeter(cfg *Config, dir string, alarms *alarm.List, m Meter) *Watch {
 	w := &Watch{alarms: alarms, dir: dir, stop: make(chan struct{}), wake: make(chan struct{}, 1),
 		growth: growth{signal: make(chan struct{}, 1)},
 		machine: machine{memory: inUse, collect: collect, total: machineMemory, disk: diskSpace,
-			scavenge: new(scavenger).run, outside: residentFiles, setHeapLimit: debug.SetMemoryLimit}}
+			scavenge: new(scavenger).run, outside: outsideRuntime, setHeapLimit: debug.SetMemoryLimit}}
 	if m != nil {
 		w.machine = machine{memory: m.MemoryUsed, total: m.MemoryTotal, disk: m.DiskSpace,
 			scavenge: func(time.Time) bool { return false }}

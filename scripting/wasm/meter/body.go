@@ -23,6 +23,7 @@ const (
 	opI64Less      = 0x53
 	opI64Add       = 0x7c
 	opI64Sub       = 0x7d
+	opI64Or        = 0x84
 	opI64Shift     = 0x88
 	opI64OfI32     = 0xad
 	typeI32        = 0x7f
@@ -71,9 +72,16 @@ func (b *body) rewrite(params int) []byte {
 		variables = append(variables[:len(variables):len(variables)], 1, typeI32)
 	}
 	out := append(appendNumber(nil, groups), variables...)
-	out = appendNumber(append(out, opGlobalGet), b.module.stack())
-	out = append(out, opI64Const, 0, opI64Less, opIf, noResult, opUnreachable, opEnd)
-	return append(out, b.out...)
+	return append(b.module.checkStack(out), b.out...)
+}
+
+// checkStack appends the code that sets the lowest bit of Stack beyond shallowStack, and traps beyond MaxStack.
+func (m *module) checkStack(out []byte) []byte {
+	get := appendNumber([]byte{opGlobalGet}, m.stack())
+	out = appendSigned(append(append(out, get...), opI64Const), MaxStack-shallowStack)
+	out = append(append(out, opI64Less, opIf, noResult), get...)
+	out = appendNumber(append(out, opI64Const, 1, opI64Or, opGlobalSet), m.stack())
+	return append(append(out, get...), opI64Const, 0, opI64Less, opIf, noResult, opUnreachable, opEnd, opEnd)
 }
 
 // instruction copies an instruction to the run.

@@ -9,7 +9,8 @@
 // allocator. The host refuses the page. If it has not refilled the counter, the module traps.
 //
 // A second global variable, Stack, has the memory that is left for nested calls. Each call subtracts the
-// estimated frame of its function while it lasts. Functions check for a negative value and trap.
+// estimated frame of its function while it lasts. Functions check for a negative value and trap. They also mark a deep
+// call, so that the host can free its stack afterwards.
 //
 // Source: WebAssembly Core Specification 2.0, chapter 5 (binary format).
 //

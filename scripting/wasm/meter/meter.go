@@ -16,8 +16,11 @@ const (
 	Stack    = "lunemq:stack"
 )
 
-// MaxStack is the value of Stack between calls, in bytes.
-const MaxStack = 4 << 20
+// MaxStack is the value of Stack between calls, in bytes. A call that has used more than shallowStack leaves one more.
+const (
+	MaxStack     = 4 << 20
+	shallowStack = 32 << 10
+)
 
 // Pause is what a module subtracts from the counter before a pause.
 const Pause = 1 << 62
