@@ -190,7 +190,7 @@ func (m *Machine) Drop(it mqtt.Queued, r mqtt.DropReason, b *store.Batch) {
 
 // maySend reports whether one more message of that QoS may be sent.
 func (m *Machine) maySend(q mqtt.QoS) bool {
-	return !m.Paused() && (q == mqtt.AtMostOnce || m.hasQuota() && m.mayAssign() && m.st.window.len() < maxID)
+	return !m.Paused() && (q == mqtt.AtMostOnce || m.hasQuota() && m.st.window.len() < maxID)
 }
 
 // overtakes reports whether a message of that QoS would overtake one that waits until its packet
@@ -236,7 +236,7 @@ func (m *Machine) next() *mqtt.Queued {
 		return nil
 	}
 	it := m.st.Queue.Next(m.params.Online.LIFO)
-	if it == nil || it.Ticket.Held() || !m.maySend(it.Delivery.QoS) || m.overtakes(it.Delivery.QoS) {
+	if it == nil || it.Ticket.Held() || !m.mayAssign() || !m.maySend(it.Delivery.QoS) || m.overtakes(it.Delivery.QoS) {
 		return nil
 	}
 	return it

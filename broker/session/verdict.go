@@ -65,7 +65,7 @@ func (m *Machine) Undecided() (q Undecided, ok bool) {
 // undecidedResumed returns the first message in flight that has not been sent again, if it needs a
 // verdict.
 func (m *Machine) undecidedResumed() (q Undecided, ok bool) {
-	if m.Suspended() || m.PausedForDrops() || !m.hasQuota() || m.out.pending() >= softOutput {
+	if m.Suspended() || m.PausedForDrops() || !m.mayAssign() || !m.hasQuota() || m.out.pending() >= softOutput {
 		return q, false
 	}
 	list := m.st.window.all()

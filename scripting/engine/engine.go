@@ -319,6 +319,7 @@ func (e *Engine) updateLocked(cfg *Config, s *Script, force bool) error {
 		v.retire()
 		e.deps.Metrics.Reloads.Inc(1)
 	}
+	next.setAside(next.resident) // only now, so that a reload does not shrink the shares of tenants for a moment
 	e.deps.Log.Info("script loaded", "script", s.name, "hooks", strings.Join(hookNames(next), " "), "runs", next.describeExecution())
 	e.warnMistakes(s, v, next)
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -50,7 +51,7 @@ type pool struct {
 	memory     fair.Pool
 	stateBytes int64
 	uncharged  int64
-	// neverBlocks is set if calls only compute. Further states would then gain a tenant nothing, so it cannot create any.
+	// neverBlocks is set if calls only compute. A tenant then creates and uses at most one state for each processor.
 	neverBlocks bool
 
 	wish       atomic.Pointer[wish] // see claim
@@ -60,12 +61,13 @@ type pool struct {
 	tenants    fair.Slots   // see takeInTurn
 	holders    fair.Slots   // see takeShare
 
-	mu    sync.Mutex
-	queue []chan *instance
+	mu        sync.Mutex
+	queue     []chan *instance
+	creations map[string]int // by tenant
 }
 
 func newPool(size, waiting int, grow func() (*instance, error)) *pool {
-	return &pool{free: make([]cell, size), maxWaiting: waiting, grow: grow}
+	return &pool{free: make([]cell, size), maxWaiting: waiting, grow: grow, creations: map[string]int{}}
 }
 
 // Errors of calls that did not get a state.
@@ -128,9 +130,11 @@ func (p *pool) take(tenant string, timeout time.Duration) (*instance, error) {
 	}
 	// With keep all states were created in advance, but a discarded one may be missing.
 	if n := p.created.Add(1); n <= int64(len(p.free)) {
-		if memory, ok := p.reserve(tenant, n); ok {
+		memory, ok := p.reserve(tenant, n)
+		if ok && (memory == nil || p.countCreation(tenant)) {
 			return p.create(memory)
 		}
+		memory.Close()
 	}
 	p.created.Add(-1)
 	return p.wait(tenant, timeout)
@@ -141,11 +145,22 @@ func (p *pool) reserve(tenant string, n int64) (memory *ledger.Hold, ok bool) {
 	if tenant == "" || p.keep || n <= p.uncharged {
 		return nil, true
 	}
-	if p.neverBlocks {
-		return nil, false
-	}
 	memory = p.memory.Hold(tenant)
 	return memory, memory.Reserve(p.stateBytes) == nil
+}
+
+// countCreation counts a charged state that a tenant is about to create. It returns false if neverBlocks rules that out.
+func (p *pool) countCreation(tenant string) bool {
+	if !p.neverBlocks {
+		return true
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.creations[tenant] >= runtime.GOMAXPROCS(0) {
+		return false
+	}
+	p.creations[tenant]++
+	return true
 }
 
 // create creates a state that is already counted in created and charged to memory. An error reverses both.
@@ -197,7 +212,11 @@ func (p *pool) takeShare(ctx context.Context, tenant string, timeout time.Durati
 	deadline := time.Now().Add(timeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	if release, err = p.holders.Take(ctx, tenant, max(1, p.sizeFor(tenant)*3/4)); err != nil {
+	share := max(1, p.sizeFor(tenant)*3/4)
+	if p.neverBlocks {
+		share = min(share, runtime.GOMAXPROCS(0))
+	}
+	if release, err = p.holders.Take(ctx, tenant, share); err != nil {
 		return nil, nil, errTimeout
 	}
 	if in, err = p.takeInTurn(ctx, tenant, time.Until(deadline)); err != nil {

@@ -244,7 +244,7 @@ func TestPool_NewStatesAreCharged(t *testing.T) {
 		if aside < p.uncharged*size {
 			t.Errorf("%s: %d bytes are set aside for %d states", name, aside, p.uncharged)
 		}
-		if (charged == 0) != isWasm(name) || charged > 3 || memory.UsedIn("acme") < charged*size {
+		if charged < 1 || isWasm(name) && charged >= p.uncharged || charged > 3 || memory.UsedIn("acme") < charged*size {
 			t.Errorf("%s: the tenant has created %d further states, and %d bytes are charged", name, charged, memory.UsedIn("acme"))
 		}
 		before := memory.Used()

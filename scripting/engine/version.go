@@ -78,6 +78,7 @@ type version struct {
 	usesCache  bool         // it mentions auth_cache
 	stateBytes int64        // memory of a new state
 	aside      atomic.Int64 // see setAside
+	resident   int64        // memory of the program and its uncharged states
 	pool       *pool
 	// registerPool has the instances for auth_on_register and on_auth, so that slow registrations do
 	// not use the instances of other calls. It equals pool if the script keeps its state or never
@@ -167,11 +168,13 @@ func (e *Engine) newVersion(cfg *Config, name string, f source) (*version, error
 		v.retire()
 		return nil, err
 	}
-	resident := v.stateBytes * min(int64(len(v.pool.free)), max(int64(advance), v.pool.uncharged))
-	if isWasm(name) {
-		resident += compiledPerByte * int64(len(f.text))
+	v.resident = v.stateBytes * min(int64(len(v.pool.free)), max(int64(advance), v.pool.uncharged))
+	if v.registerPool != v.pool {
+		v.resident *= 2
 	}
-	v.setAside(resident)
+	if isWasm(name) {
+		v.resident += compiledPerByte * int64(len(f.text))
+	}
 	return v, nil
 }
 
