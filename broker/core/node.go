@@ -169,8 +169,7 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 	var noDisk error
 	fits := func(e spool.Entry) bool {
 		if b.Ledger.DiskIsShort() && b.Tenants.Of(lane.Mountpoint) != nil {
-			spools, _ := b.Router.Recorders(e.Message)
-			growth += int64(max(0, len(spools)-1) * e.Message.Size()) // the first one gets the space of the entry
+			growth += int64(max(0, b.Router.RecordedBytes(e.Message)-e.Message.Size())) // the space of the entry becomes free
 			noDisk = b.Ledger.CheckDisk(lane.Mountpoint, ledger.Mountpoint(lane.Mountpoint), growth)
 		}
 		if noDisk != nil || deliveries >= dueDeliveries {

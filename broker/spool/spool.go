@@ -182,6 +182,17 @@ func (s *Spool) Record(now time.Time, burst *packet.Burst, acked bool, b *store.
 	return n
 }
 
+// NoteBytes implements router.Annotator.
+func (s *Spool) NoteBytes(m *mqtt.Message) int {
+	f := s.note.Load()
+	if f == nil || *f == nil {
+		return 0
+	}
+	note, hold := (*f)(m)
+	hold.Close()
+	return len(note)
+}
+
 // notes returns the notes of the messages of a burst, or nil if all are empty.
 func (s *Spool) notes(burst *packet.Burst, b *store.Batch) (list [][]byte) {
 	f := s.note.Load()

@@ -362,7 +362,7 @@ func (w *writer) properties(set []byte, depth int) {
 	}
 	var keys [][]byte
 	for key := range w.each(set, setKey) {
-		if w.reserve(24) {
+		if w.reserve(5 * 24) { // with the arrays that append leaves behind
 			keys = append(keys, key)
 		}
 	}

@@ -17,7 +17,12 @@ func (s *sink) prepare(ctx context.Context, x *item, limit int) (size int) {
 	*r = target.Record{ID: x.entry.ID.String(), Arrival: x.entry.Time(), Message: x.entry.Message}
 	if s.config.Decode == "sparkplug" {
 		var err error
-		if r.Message, err = s.decodeSparkplug(r.Message, x.entry.Note); err != nil { // the message's fault, whatever the target would say
+		r.Message, err = s.decodeSparkplug(ctx, r.Message, x.entry.Note)
+		if ctx.Err() != nil {
+			x.failure = ctx.Err()
+			return 0
+		}
+		if err != nil { // the message's fault, whatever the target would say
 			x.outcome = outcome{finished: true, reason: err.Error()}
 			return 0
 		}

@@ -2,6 +2,7 @@ package sink
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -32,10 +33,20 @@ func (s *sink) noteBirth(m *mqtt.Message) ([]byte, *ledger.Hold) {
 }
 
 // decodeSparkplug returns a Sparkplug message with its payload as JSON, and any other message unchanged. note is the
-// result of noteBirth.
-func (s *sink) decodeSparkplug(m *mqtt.Message, note []byte) (*mqtt.Message, error) {
+// result of noteBirth. The sinks of a tenant wait for the memory that this may need.
+func (s *sink) decodeSparkplug(ctx context.Context, m *mqtt.Message, note []byte) (*mqtt.Message, error) {
 	if _, ok := sparkplug.ParseTopic(m.Topic); !ok {
 		return m, nil
+	}
+	if s.config.Mountpoint != "" {
+		const expansion = 4000 // of a compressed payload, up to the budget of sparkplug.JSON
+		leave, err := s.decoding.Enter(ctx, s.config.Mountpoint, func() int64 {
+			return min(expansion*int64(len(m.Payload)+len(note)), 4*int64(s.maxExpanded()))
+		})
+		if err != nil {
+			return m, err
+		}
+		defer leave()
 	}
 	birth, err := sparkplug.ParseBirth(note, nil) // part of a birth that had a budget
 	if err != nil {

@@ -41,6 +41,7 @@ type sink struct {
 	memory   *ledger.Pool     // the rows of a batch
 	replay   *ledger.Pool     // see target.Replayer
 	requests *fair.Gate       // see batch.writeInTurn
+	decoding *fair.Gate       // see decodeSparkplug
 	spans    *span.Hub        // may be nil
 	status   *health.Status
 	latest   *atomic.Pointer[spool.Entry] // the end of the last batch, for sink test; like status it outlives the settings

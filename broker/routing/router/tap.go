@@ -197,6 +197,30 @@ func (r *Router) Copies(m *mqtt.Message, b *Batch) (n int) {
 	return max(1, n)
 }
 
+// Annotator is a Recorder that may store more than the message.
+type Annotator interface {
+	// NoteBytes returns how many more bytes Record would store with m at present.
+	NoteBytes(m *mqtt.Message) int
+}
+
+// RecordedBytes returns what all recorders together would store for m.
+func (r *Router) RecordedBytes(m *mqtt.Message) (bytes int) {
+	t := r.taps.Load()
+	if !t.mayMatch(m.Topic) {
+		return 0
+	}
+	list, _ := t.match(m, &Batch{})
+	for _, x := range list {
+		if x.Subscriber.To != nil {
+			bytes += m.Size()
+		}
+		if a, ok := x.Subscriber.To.(Annotator); ok {
+			bytes += a.NoteBytes(m)
+		}
+	}
+	return bytes
+}
+
 // Recorders returns the names of the recorders that would get m, and whether no subscriber would.
 func (r *Router) Recorders(m *mqtt.Message) (names []string, diverted bool) {
 	t := r.taps.Load()

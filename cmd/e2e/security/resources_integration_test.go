@@ -404,6 +404,15 @@ var diskResources = []resource{
 	}, use: func(x *tenant) error {
 		return cmp.Or(x.echo("$queue/beta", "jobs/t"), x.once(func(c peer) error { return c.publish("$delayed/3600/t", nil, false) }))
 	}, set: append(deadSink("sink/+"), "sink.s.max_bytes=9GB")},
+	{name: "delayed messages that grow when they are due", exhaust: func(x *tenant) bool {
+		c := x.client()
+		x.check(c.publish("spBv1.0/g/NBIRTH/n", protobuf(2, string(protobuf(1, string(noise[:900_000])))+"\x10\x01"), false))
+		for i := range 2000 {
+			x.check(c.publish(fmt.Sprintf("$delayed/%d/spBv1.0/g/NDATA/n", 5+i%40), protobuf(2, "\x10\x01"), false))
+			time.Sleep(time.Millisecond) // a burst would find no memory for the metric's name
+		}
+		return !timetest.Until(50*time.Second, func() bool { return x.counted("delayed_published") == 2000 })
+	}, set: append(deadSink("spBv1.0/+/NDATA/+"), "sparkplug.enabled=on", "sink.s.max_bytes=9GB")},
 	{name: "clean members of a share group", exhaust: func(x *tenant) bool {
 		away, err := x.connect(packet.Connect{SessionExpiry: 3600})
 		x.check(errors.Join(err, away.subscribe("$share/g/t/+"), away.Close()))
@@ -551,6 +560,19 @@ var floods = []resource{
 		}
 		return timetest.Until(2*time.Minute, func() bool { return x.counted("sink_sent") >= 40*4 })
 	}},
+	{name: "Sparkplug messages for many decoders", start: func(*testing.T) (set []string) {
+		for i := range 8 {
+			for _, s := range append(deadSink("spBv1.0/+/NDATA/+"), "sink.s.decode=sparkplug") {
+				set = append(set, strings.Replace(s, ".s.", fmt.Sprintf(".s%d.", i), 1))
+			}
+		}
+		return set
+	}, exhaust: func(x *tenant) bool {
+		c, keys := x.client(), compressed(protobuf(2, string(protobuf(9, strings.Repeat("\x0a\x00", 900_000)))), 18_000)
+		return refused(1000, func(i int) error { return c.publish(fmt.Sprint("r/", i), noise[:largePayload], true) }) &&
+			!refused(100, func(int) error { return c.publish("spBv1.0/g/NDATA/n", keys, false) }) &&
+			timetest.Until(time.Minute, func() bool { return x.counted("spool_rejected") == 8*100 })
+	}, set: []string{"sparkplug.enabled=on"}},
 	{name: "tiny messages for many spools", set: manySpools(128), exhaust: func(x *tenant) bool {
 		c := x.client()
 		x.check(c.Send(slices.Repeat([]packet.Packet{&packet.Publish{Topic: "t"}}, 12_000)...))
@@ -1251,13 +1273,21 @@ func protobuf(field uint64, data string) []byte {
 
 // compressedBirth returns a Sparkplug birth whose metrics are templates.
 func compressedBirth(metrics int) []byte {
-	var body strings.Builder
-	w, _ := zlib.NewWriterLevel(&body, zlib.BestSpeed)
+	var birth []byte
 	template := string(protobuf(18, string(protobuf(2, string(protobuf(1, "x"))))))
 	for i := range metrics {
-		_, _ = w.Write(protobuf(2, string(protobuf(1, strconv.Itoa(i)))+template))
+		birth = append(birth, protobuf(2, string(protobuf(1, strconv.Itoa(i)))+template)...)
 	}
+	return compressed(birth, 0)
+}
+
+// compressed returns a Sparkplug payload that contains another one. Padding, in bytes, keeps it within the permitted ratio.
+func compressed(payload []byte, padding int) []byte {
+	var body strings.Builder
+	w, _ := zlib.NewWriterLevel(&body, zlib.BestSpeed)
+	_, _ = w.Write(payload)
 	_ = w.Close()
+	body.Write(make([]byte, padding))
 	return append(protobuf(4, "SPBV1.0_COMPRESSED"), protobuf(5, body.String())...)
 }
 
