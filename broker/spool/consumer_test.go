@@ -12,6 +12,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -135,6 +136,21 @@ func TestConsumer_DrainCommitsRejectionsOfFailedBatch(t *testing.T) {
 		})
 		exact(t, s)
 	})
+}
+
+// TestNote_KeepsOutOfTheMargin: the acknowledged message is stored all the same.
+func TestNote_KeepsOutOfTheMargin(t *testing.T) {
+	for free, want := range map[int64]int{1300: 0, 1900: 500} {
+		set, s := open(t, newDisk(), Config{Note: func(*mqtt.Message) ([]byte, *ledger.Hold) { return make([]byte, 500), nil }})
+		set.ledger.IsTenant = func(string) bool { return true }
+		set.ledger.ShortDisk = func() (int64, int64) { return free, 1000 }
+		var b store.Batch
+		s.Record(time.Now(), packet.Single(&mqtt.Message{Mountpoint: "acme", Topic: "t"}), true, &b)
+		check(set.commit(&b))
+		if n := len(all(s)[0].Note); n != want {
+			t.Errorf("with %d bytes free the note has %d, want %d", free, n, want)
+		}
+	}
 }
 
 // TestConsumer_DeadLettersKeepOutOfTheMargin: they wait in their spool, while acknowledged entries are removed.

@@ -172,7 +172,7 @@ func (s *Spool) Record(now time.Time, burst *packet.Burst, acked bool, b *store.
 		}
 		id := s.ids.next(now)
 		e := Entry{ID: id, Message: m}
-		if notes != nil {
+		if notes != nil && s.noteFitsLocked(m, notes[n]) {
 			e.Note = notes[n]
 		}
 		s.appendLocked(id.Time, e, &messages[n], acked, b)
@@ -180,6 +180,11 @@ func (s *Spool) Record(now time.Time, burst *packet.Burst, acked bool, b *store.
 	s.chargeLocked()
 	b.Sync = b.Sync || n > 0 && burst.Template.QoS > mqtt.AtMostOnce
 	return n
+}
+
+// noteFitsLocked reports whether the disk has room for a note. The checks for its message may have come before the note was known.
+func (s *Spool) noteFitsLocked(m *mqtt.Message, note []byte) bool {
+	return s.set.ledger.CheckMove(m.Mountpoint, s.stats.Bytes, s.pendingBytes+int64(len(note))) == nil
 }
 
 // NoteBytes implements router.Annotator.

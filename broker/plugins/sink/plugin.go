@@ -28,12 +28,12 @@ func Plugin(drivers ...target.Driver) broker.Plugin {
 }
 
 type plugin struct {
-	drivers  []target.Driver
-	rows     metric.Rows[Row]
-	host     *broker.Host     // set by Start
-	births   sparkplug.Births // nil if the program lacks the plugin sparkplug
-	requests *fair.Gate       // set by Start
-	decoding *fair.Gate       // likewise
+	drivers   []target.Driver
+	rows      metric.Rows[Row]
+	host      *broker.Host     // set by Start
+	births    sparkplug.Births // nil if the program lacks the plugin sparkplug
+	requests  *fair.Gate       // set by Start
+	expanding *fair.Gate       // likewise
 
 	mu    sync.Mutex // guards sinks; no other lock is taken while it is held
 	sinks map[string]*sink
@@ -46,7 +46,7 @@ func (*plugin) Settings() []any {
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	p.host, p.requests = host, &fair.Gate{Pool: host.TenantPool("sink_requests", 16)}
-	p.decoding = &fair.Gate{Pool: host.TenantPool("sink_decoding", 16)}
+	p.expanding = &fair.Gate{Pool: host.TenantPool("sink_expansion", 64)}
 	for _, other := range host.Program().Plugins {
 		if births, ok := other.(sparkplug.Births); ok {
 			p.births = births
@@ -111,7 +111,7 @@ func (p *plugin) newSink(c *target.Config) (*sink, error) {
 	}
 	mapping, _ := c.Mapping() // driverFor has checked it
 	return &sink{config: c, driver: d, mapping: mapping, usesHook: c.UsesHook(), onSink: p.host.OnSink, births: p.births, spans: p.host.Spans(),
-		notes: p.host.MemoryPool("sparkplug_excerpts", 16), memory: p.host.MemoryPool("sink_rows", 16), requests: p.requests, decoding: p.decoding,
+		notes: p.host.MemoryPool("sparkplug_excerpts", 16), memory: p.host.MemoryPool("sink_rows", 16), requests: p.requests, expanding: p.expanding,
 		replay: p.host.MemoryPool("sink_replay", 16), latest: new(atomic.Pointer[spool.Entry])}, nil
 }
 

@@ -10,19 +10,46 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 )
 
+// expansion limits the memory for decoding and splitting one message. The size of the result is not known in advance, so a tenant's sink
+// first tries with largeBatch, and then waits for its turn to use more.
+type expansion struct {
+	sink        *sink
+	limit, most int    // bytes
+	leave       func() // ends the turn; may be nil
+}
+
+// grow raises limit to most. It returns false if that has been done before, or ctx has ended.
+func (e *expansion) grow(ctx context.Context) bool {
+	if e.limit == e.most {
+		return false
+	}
+	leave, err := e.sink.expanding.Enter(ctx, e.sink.config.Mountpoint, func() int64 { return int64(e.most) })
+	if err == nil {
+		e.limit, e.leave = e.most, leave
+	}
+	return err == nil
+}
+
+func (e *expansion) end() {
+	if e.leave != nil {
+		e.leave()
+	}
+}
+
 // prepare decodes the entry of an item, passes it through on_sink and splits it. Afterwards the item is finished, has a
 // failure, or has rows. size is about the memory that it holds besides the entry, in bytes. limit is maxExpanded.
+// The result is void if ctx has ended.
 func (s *sink) prepare(ctx context.Context, x *item, limit int) (size int) {
+	e := expansion{sink: s, limit: limit, most: limit}
+	if s.config.Mountpoint != "" {
+		e.limit = min(limit, largeBatch)
+	}
+	defer e.end()
 	r := &x.record
 	*r = target.Record{ID: x.entry.ID.String(), Arrival: x.entry.Time(), Message: x.entry.Message}
 	if s.config.Decode == "sparkplug" {
 		var err error
-		r.Message, err = s.decodeSparkplug(ctx, r.Message, x.entry.Note)
-		if ctx.Err() != nil {
-			x.failure = ctx.Err()
-			return 0
-		}
-		if err != nil { // the message's fault, whatever the target would say
+		if r.Message, err = s.decodeSparkplug(ctx, r.Message, x.entry.Note, &e); err != nil { // the message's fault, whatever the target would say
 			x.outcome = outcome{finished: true, reason: err.Error()}
 			return 0
 		}
@@ -31,8 +58,8 @@ func (s *sink) prepare(ctx context.Context, x *item, limit int) (size int) {
 	if s.usesHook {
 		hooked, x.failure = s.callHook(ctx, x)
 	}
-	if x.failure == nil {
-		x.rows, size, x.failure = s.mapping.Append(x.single[:0], r, hooked, limit)
+	for again := x.failure == nil; again; again = x.failure != nil && size > e.limit && e.grow(ctx) {
+		x.rows, size, x.failure = s.mapping.Append(x.single[:0], r, hooked, e.limit)
 		x.certain = true
 	}
 	if x.failure == nil && len(x.rows) == 0 {

@@ -3,6 +3,7 @@ package sink
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -33,27 +34,24 @@ func (s *sink) noteBirth(m *mqtt.Message) ([]byte, *ledger.Hold) {
 }
 
 // decodeSparkplug returns a Sparkplug message with its payload as JSON, and any other message unchanged. note is the
-// result of noteBirth. The sinks of a tenant wait for the memory that this may need.
-func (s *sink) decodeSparkplug(ctx context.Context, m *mqtt.Message, note []byte) (*mqtt.Message, error) {
+// result of noteBirth.
+func (s *sink) decodeSparkplug(ctx context.Context, m *mqtt.Message, note []byte, e *expansion) (*mqtt.Message, error) {
 	if _, ok := sparkplug.ParseTopic(m.Topic); !ok {
 		return m, nil
 	}
-	if s.config.Mountpoint != "" {
-		const expansion = 4000 // of a compressed payload, up to the budget of sparkplug.JSON
-		leave, err := s.decoding.Enter(ctx, s.config.Mountpoint, func() int64 {
-			return min(expansion*int64(len(m.Payload)+len(note)), 4*int64(s.maxExpanded()))
-		})
-		if err != nil {
-			return m, err
-		}
-		defer leave()
+	const parsedPerByte = 32
+	if parsedPerByte*len(note) > e.limit && !e.grow(ctx) && ctx.Err() != nil {
+		return m, ctx.Err()
 	}
 	birth, err := sparkplug.ParseBirth(note, nil) // part of a birth that had a budget
 	if err != nil {
 		return m, err
 	}
 	decoded, undefined := *m, 0
-	if decoded.Payload, undefined, err = sparkplug.JSON(m.Payload, birth, s.maxExpanded()); err != nil {
+	for again := true; again; again = errors.Is(err, sparkplug.ErrTooLarge) && e.grow(ctx) {
+		decoded.Payload, undefined, err = sparkplug.JSON(m.Payload, birth, e.limit)
+	}
+	if err != nil {
 		return m, err
 	}
 	if s.births != nil {

@@ -31,20 +31,20 @@ const (
 
 // sink is one sink with one version of its settings. Safe for concurrent use.
 type sink struct {
-	config   *target.Config
-	driver   *target.Driver
-	mapping  *target.Mapping
-	usesHook bool
-	onSink   func(context.Context, *hook.Sink) (hook.Verdict, *hook.SinkResult)
-	births   sparkplug.Births // may be nil
-	notes    *ledger.Pool     // the results of noteBirth until they are stored
-	memory   *ledger.Pool     // the rows of a batch
-	replay   *ledger.Pool     // see target.Replayer
-	requests *fair.Gate       // see batch.writeInTurn
-	decoding *fair.Gate       // see decodeSparkplug
-	spans    *span.Hub        // may be nil
-	status   *health.Status
-	latest   *atomic.Pointer[spool.Entry] // the end of the last batch, for sink test; like status it outlives the settings
+	config    *target.Config
+	driver    *target.Driver
+	mapping   *target.Mapping
+	usesHook  bool
+	onSink    func(context.Context, *hook.Sink) (hook.Verdict, *hook.SinkResult)
+	births    sparkplug.Births // may be nil
+	notes     *ledger.Pool     // the results of noteBirth until they are stored
+	memory    *ledger.Pool     // the rows of a batch
+	replay    *ledger.Pool     // see target.Replayer
+	requests  *fair.Gate       // see batch.writeInTurn
+	expanding *fair.Gate       // see expansion
+	spans     *span.Hub        // may be nil
+	status    *health.Status
+	latest    *atomic.Pointer[spool.Entry] // the end of the last batch, for sink test; like status it outlives the settings
 	// proven is set once the target has confirmed a message with these settings.
 	proven atomic.Bool
 }

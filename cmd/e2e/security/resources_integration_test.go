@@ -428,6 +428,18 @@ var diskResources = []resource{
 	}, set: []string{"stream.acme.max_bytes=9GB"}},
 }
 
+// liveSinks returns the settings of n sinks of acme whose server accepts everything.
+func liveSinks(t *testing.T, n int, options ...string) (set []string) {
+	endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }))
+	t.Cleanup(endpoint.Close)
+	for i := range n {
+		for _, s := range append(options, "url="+endpoint.URL, "mountpoint=acme") {
+			set = append(set, fmt.Sprintf("sink.s%d.%s", i, s))
+		}
+	}
+	return set
+}
+
 // deadSink returns the settings of a sink of acme that cannot deliver.
 func deadSink(filter string) []string {
 	return []string{"sink.s.topic=" + filter, "sink.s.mountpoint=acme", "sink.s.url=http://127.0.0.1:1/"}
@@ -523,15 +535,8 @@ var floods = []resource{
 		}
 		return x.dropped()
 	}, set: []string{"sink.s.topic=out", "sink.s.mountpoint=acme", "source.k.topic=in", "source.k.mountpoint=acme"}},
-	{name: "escaped rows of sinks", start: func(t *testing.T) (set []string) {
-		endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }))
-		t.Cleanup(endpoint.Close)
-		for i := range 4 {
-			for _, s := range []string{"url=" + endpoint.URL, "topic=t", "mountpoint=acme", "rows=payload.rows", "field.text=payload.text"} {
-				set = append(set, fmt.Sprintf("sink.s%d.%s", i, s))
-			}
-		}
-		return set
+	{name: "escaped rows of sinks", start: func(t *testing.T) []string {
+		return liveSinks(t, 4, "topic=t", "rows=payload.rows", "field.text=payload.text")
 	}, exhaust: func(x *tenant) bool {
 		c := x.client()
 		for _, rows := range slices.Repeat([]int{190, 30}, 20) {
@@ -560,13 +565,16 @@ var floods = []resource{
 		}
 		return timetest.Until(2*time.Minute, func() bool { return x.counted("sink_sent") >= 40*4 })
 	}},
-	{name: "Sparkplug messages for many decoders", start: func(*testing.T) (set []string) {
-		for i := range 8 {
-			for _, s := range append(deadSink("spBv1.0/+/NDATA/+"), "sink.s.decode=sparkplug") {
-				set = append(set, strings.Replace(s, ".s.", fmt.Sprintf(".s%d.", i), 1))
-			}
-		}
-		return set
+	{name: "rows for many sinks at once", start: func(t *testing.T) []string {
+		return liveSinks(t, 40, "topic=t", "rows=payload")
+	}, exhaust: func(x *tenant) bool {
+		c, rows := x.client(), []byte("[0"+strings.Repeat(",0", 6000)+"]")
+		return refused(4000, func(i int) error { return c.publish(fmt.Sprint("r/", i), noise[:50_000], true) }) &&
+			!refused(5, func(int) error { return c.publish("t", rows, false) }) &&
+			timetest.Until(time.Minute, func() bool { return x.counted("sink_sent") >= 40*5 })
+	}},
+	{name: "Sparkplug messages for many decoders", start: func(t *testing.T) []string {
+		return liveSinks(t, 8, "topic=spBv1.0/+/NDATA/+", "decode=sparkplug")
 	}, exhaust: func(x *tenant) bool {
 		c, keys := x.client(), compressed(protobuf(2, string(protobuf(9, strings.Repeat("\x0a\x00", 900_000)))), 18_000)
 		return refused(1000, func(i int) error { return c.publish(fmt.Sprint("r/", i), noise[:largePayload], true) }) &&

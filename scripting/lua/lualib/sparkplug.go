@@ -41,7 +41,10 @@ func (b *binding) sparkplugDecode(L *lua.LState) int {
 		}
 		var birth *sparkplug.Birth
 		if stored, _ := b.state.Value(sparkplug.StoredKey{}).(*sparkplug.Stored); stored != nil && stored.Topic == string(topic) {
-			birth, _ = sparkplug.ParseBirth(stored.Excerpt, nil) // valid, and part of a birth that had a budget
+			birth, _ = sparkplug.ParseBirth(stored.Excerpt, func(bytes int64) error { // it is valid
+				b.state.Charge(L, int(bytes))
+				return nil
+			})
 		} else if b.Births != nil {
 			birth = b.Births.Birth(string(mountpoint), t)
 		}
