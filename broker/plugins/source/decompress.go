@@ -1,8 +1,10 @@
 package source
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -14,9 +16,11 @@ import (
 // fetchLimiter bounds the memory of a fetch after decompression. The client only bounds each of its batches, and not the records that
 // it makes of them. Safe for concurrent use.
 type fetchLimiter struct {
-	inner kgo.Decompressor
-	limit int64        // bytes for one batch; a fetch ends with the batch that exceeds a quarter of this
-	used  atomic.Int64 // since the last response of any server
+	inner  kgo.Decompressor
+	memory *fetchMemory
+	wait   func(time.Duration) bool // memory.awaitTurn with a timeout
+	limit  int64                    // bytes for one batch; a fetch ends with the batch that exceeds a quarter of this
+	used   atomic.Int64             // since the last response of any server
 
 	cut     atomic.Bool                      // a fetch has ended with errFetchFull since the last call of pause
 	backoff func(failures int) time.Duration // the default of the client
@@ -25,19 +29,25 @@ type fetchLimiter struct {
 // errFetchFull is retriable, so the client fetches the remaining batches again.
 var errFetchFull = fmt.Errorf("the fetch has used its memory: %w", kerr.OffsetNotAvailable)
 
-func newFetchLimiter(limit int) (*fetchLimiter, error) {
-	idle, err := kgo.NewClient(kgo.MaxDecompressBatchBytes(limit), kgo.DisableClientMetrics()) // nothing else makes a bounded decompressor
+// newFetchLimiter returns a limiter that waits for its turns until ctx ends.
+func newFetchLimiter(ctx context.Context, memory *fetchMemory) (*fetchLimiter, error) {
+	idle, err := kgo.NewClient(kgo.MaxDecompressBatchBytes(int(memory.limit)), kgo.DisableClientMetrics()) // nothing else makes a bounded decompressor
 	if err != nil {
 		return nil, err
 	}
 	defer idle.Close()
-	return &fetchLimiter{inner: idle.OptValue(kgo.WithDecompressor).(kgo.Decompressor), limit: int64(limit),
+	wait := func(timeout time.Duration) bool {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return memory.awaitTurn(ctx)
+	}
+	return &fetchLimiter{inner: idle.OptValue(kgo.WithDecompressor).(kgo.Decompressor), memory: memory, wait: wait, limit: memory.limit,
 		backoff: idle.OptValue(kgo.RetryBackoffFn).(func(int) time.Duration)}, nil
 }
 
 // options returns the options that make a client use the limiter, followed by more.
 func (l *fetchLimiter) options(more ...kgo.Opt) []kgo.Opt {
-	return append([]kgo.Opt{kgo.WithDecompressor(l), kgo.WithHooks(l), kgo.RetryBackoffFn(l.pause)}, more...)
+	return append([]kgo.Opt{kgo.WithDecompressor(l), kgo.WithHooks(l, l.memory), kgo.RetryBackoffFn(l.pause)}, more...)
 }
 
 // pause returns the time until the client's next attempt. The client takes errFetchFull for a failure, and would skip the partitions
@@ -49,16 +59,24 @@ func (l *fetchLimiter) pause(failures int) time.Duration {
 	return l.backoff(failures)
 }
 
-// OnBrokerRead implements kgo.HookBrokerRead.
-func (l *fetchLimiter) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
-	if key == kmsg.Fetch.Int16() {
-		l.used.Store(0)
+// smallFetch is the size of a response, in bytes, that needs a turn only if it is compressed. Its records take up to forty times as much.
+const smallFetch = 32 << 10
+
+// OnBrokerRead implements kgo.HookBrokerRead. The client calls it before it decodes a response, and has separate connections for fetches.
+func (l *fetchLimiter) OnBrokerRead(_ kgo.BrokerMetadata, key int16, bytes int, _, _ time.Duration, _ error) {
+	if key != kmsg.Fetch.Int16() {
+		return
 	}
+	if bytes > smallFetch {
+		l.wait(math.MaxInt64)
+	}
+	l.used.Store(0)
+	l.memory.beginFetch()
 }
 
-// Decompress implements kgo.Decompressor.
+// Decompress implements kgo.Decompressor. It must not wait long: a rebalance waits for it, and keeps the member from freeing memory.
 func (l *fetchLimiter) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	if l.used.Load() > l.limit/4 {
+	if l.used.Load() > l.limit/4 || !l.memory.hasTurn() && !l.wait(2*maxTurn) {
 		l.cut.Store(true)
 		return nil, errFetchFull
 	}
@@ -74,11 +92,13 @@ func (l *fetchLimiter) Decompress(src []byte, codec kgo.CompressionCodecType) ([
 	return records, nil
 }
 
+// The memory of the client's structures for a record and for a header, in bytes.
+const recordBytes, headerBytes = 256, 80
+
 // decodedBytes returns about the memory of the structures for the records of a batch, up to the first malformed one.
 //
 // Spec: Apache Kafka documentation, "Message Format", Record.
 func decodedBytes(records []byte) (bytes int64) {
-	const recordBytes, headerBytes = 256, 80
 	for {
 		r, rest := cutBytes(records)
 		if len(r) == 0 {

@@ -17,7 +17,7 @@ import (
 
 // limitedPoll returns a function that polls the topic a with a limit of 1 MB.
 func limitedPoll(t *testing.T, server *kafkatest.Cluster) func() kgo.Fetches {
-	limiter, err := newFetchLimiter(1 << 20)
+	limiter, err := newFetchLimiter(t.Context(), &fetchMemory{limit: 1 << 20, isTenant: func() bool { return false }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/conn"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/plugins/internal/health"
@@ -41,6 +42,7 @@ type member struct {
 	host    *broker.Host
 	node    *broker.Node
 	status  *health.Status
+	turns   *fair.Slots     // see fetchMemory
 	retried *spool.Consumer // dead letters after spool retry
 }
 
@@ -96,7 +98,10 @@ func (m *member) consume(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { retry.Sleep(lasting, stopGrace); end() })()
 	joined := make(chan struct{})
 	join := sync.OnceFunc(func() { close(joined) })
-	limiter, err := newFetchLimiter(m.maxBatchBytes())
+	memory := &fetchMemory{pool: m.pool(), mountpoint: s.settings.Mountpoint, limit: int64(m.maxBatchBytes()), turns: m.turns,
+		isTenant: func() bool { return m.host.Tenants().Of(s.settings.Mountpoint) != nil }}
+	defer memory.keep(0)
+	limiter, err := newFetchLimiter(lasting, memory)
 	if err != nil {
 		return err
 	}
@@ -120,9 +125,11 @@ func (m *member) consume(ctx context.Context) error {
 		poll, cancel := context.WithTimeout(ctx, time.Second)
 		fetches := client.PollRecords(poll, m.batchSize())
 		cancel()
+		memory.polled()
 		if err := m.deliver(ctx, lasting, client, fetches.Records()); err != nil {
 			return err
 		}
+		memory.keep(client.BufferedFetchRecords())
 		for _, e := range fetches.Errors() {
 			if large, is := errors.AsType[*kgo.ErrDecompressTooLarge](e.Err); is {
 				return fmt.Errorf("a batch in partition %d of %s needs more than %d bytes after decompression; raise memory_limit, or skip it by setting the group's offset to %d",
@@ -162,10 +169,10 @@ func (m *member) batchSize() int {
 func (m *member) deliver(ctx, lasting context.Context, client *kgo.Client, records []*kgo.Record) error {
 	hold := m.pool().Hold(ledger.Mountpoint(m.source.settings.Mountpoint))
 	defer hold.Close()
-	entries, size := make([]spool.Entry, len(records)), client.BufferedFetchBytes()
+	entries, size := make([]spool.Entry, len(records)), int64(0)
 	for i, r := range records {
 		entries[i] = m.source.convert(r)
-		size += 2 * int64(entries[i].Message.Size())
+		size += int64(entries[i].Message.Size())
 	}
 	hold.Charge(size)
 	var backoff retry.Backoff

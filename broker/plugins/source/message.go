@@ -42,7 +42,9 @@ func (s *source) convert(r *kgo.Record) (e spool.Entry) {
 			name, text = name+"_base64", base64.StdEncoding.EncodeToString([]byte(text))
 		}
 		if !isText(name) || max(len(name), len(text)) > math.MaxUint16 || len(p.UserProperties) == maxProperties {
-			e.Reason = fmt.Sprintf("%.40q does not fit into the user properties; a retry publishes the record without it", name)
+			if e.Reason == "" {
+				e.Reason = fmt.Sprintf("%.40q does not fit into the user properties; a retry publishes the record without it", name)
+			}
 			return
 		}
 		p.UserProperties = append(p.UserProperties, mqtt.UserProperty{Key: name, Value: text})

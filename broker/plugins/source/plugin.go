@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/diagnose"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/plugins/internal/health"
 	"github.com/lunemq/lunemq/broker/plugins/sink/kafka"
@@ -29,6 +30,7 @@ func Plugin() broker.Plugin { return new(plugin) }
 
 type plugin struct {
 	host   *broker.Host // for Start and Reload
+	turns  fair.Slots   // see fetchMemory
 	rows   metric.Rows[Row]
 	active atomic.Pointer[[]instance] // sorted by name
 }
@@ -87,7 +89,7 @@ func (p *plugin) Reload(context.Context) error {
 			host.Reserve(mqtt.SessionKey{Mountpoint: s.settings.Mountpoint, ClientID: s.clientID()})
 			err := host.SetService(s.spoolName(), broker.Service{Spools: []spool.Config{{Name: s.spoolName(), Mountpoint: s.settings.Mountpoint}},
 				Run: func(ctx context.Context, n *broker.Node) {
-					(&member{source: s, host: host, node: n, status: x.status}).run(ctx)
+					(&member{source: s, host: host, node: n, status: x.status, turns: &p.turns}).run(ctx)
 				}})
 			if err != nil {
 				bad = append(bad, err)

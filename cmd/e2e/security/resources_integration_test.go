@@ -428,6 +428,26 @@ var diskResources = []resource{
 	}, set: []string{"stream.acme.max_bytes=9GB"}},
 }
 
+// manyKafkaSources is a row in which each source gets records that take 32 MB when they are decoded.
+func manyKafkaSources() resource {
+	const sources, records = 16, 3
+	var server *kafkatest.Cluster
+	return resource{name: "many Kafka sources at once", start: func(t *testing.T) (set []string) {
+		server = kafkatest.Start(t, 1, "records")
+		for i := range sources {
+			for _, s := range []string{"url=" + server.URL("records"), "topic=in", "mountpoint=acme"} {
+				set = append(set, fmt.Sprintf("source.k%d.%s", i, s))
+			}
+		}
+		return set
+	}, exhaust: func(x *tenant) bool {
+		for range records {
+			server.Produce("records", "k", "v", make([]string, 2*400_000)...)
+		}
+		return timetest.Until(2*time.Minute, func() bool { return x.counted("spool_rejected") == sources*records })
+	}}
+}
+
 // liveSinks returns the settings of n sinks of acme whose server accepts everything.
 func liveSinks(t *testing.T, n int, options ...string) (set []string) {
 	endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }))
@@ -535,6 +555,7 @@ var floods = []resource{
 		}
 		return x.dropped()
 	}, set: []string{"sink.s.topic=out", "sink.s.mountpoint=acme", "source.k.topic=in", "source.k.mountpoint=acme"}},
+	manyKafkaSources(),
 	{name: "escaped rows of sinks", start: func(t *testing.T) []string {
 		return liveSinks(t, 4, "topic=t", "rows=payload.rows", "field.text=payload.text")
 	}, exhaust: func(x *tenant) bool {

@@ -1,0 +1,120 @@
+package source
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/retry"
+)
+
+// maxTurn ends the turn of a fetch that has no records, or whose member does not poll.
+const maxTurn = 500 * time.Millisecond
+
+// fetchMemory charges the decoded records of one Kafka client to the ledger. Their size is known only afterwards, so the sources of a tenant
+// decode one fetch at a time, and none while they hold limit bytes. Safe for concurrent use.
+type fetchMemory struct {
+	pool       *ledger.Pool
+	mountpoint string
+	limit      int64
+	isTenant   func() bool
+	turns      *fair.Slots // of all sources
+
+	mu      sync.Mutex
+	fetches []fetchCharge // oldest first
+	decoded int64         // records so far
+	open    bool          // the next record belongs to the last element of fetches
+	turn    *decodingTurn // nil if this client does not have it
+}
+
+// fetchCharge is the memory of one fetch. Its records share buffers, so it is released after the last one.
+type fetchCharge struct {
+	hold    *ledger.Hold
+	through int64 // fetchMemory.decoded at its last record
+}
+
+type decodingTurn struct {
+	release func()
+	from    int64 // fetchMemory.decoded at its beginning
+}
+
+// awaitTurn waits until a fetch may be decoded. It returns false if ctx has ended first.
+func (m *fetchMemory) awaitTurn(ctx context.Context) bool {
+	if !m.isTenant() {
+		return true
+	}
+	release, err := m.turns.Take(ctx, m.mountpoint, 1)
+	if err != nil {
+		return false
+	}
+	for m.pool.UsedIn(m.mountpoint) >= m.limit {
+		if !retry.Sleep(ctx, 10*time.Millisecond) {
+			release()
+			return false
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	turn := &decodingTurn{release, m.decoded}
+	m.turn = turn
+	time.AfterFunc(maxTurn, func() { m.endTurn(func() bool { return m.turn == turn }) })
+	return true
+}
+
+// hasTurn reports whether the client may go on decoding without awaitTurn.
+func (m *fetchMemory) hasTurn() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.turn != nil || !m.isTenant()
+}
+
+// endTurn ends the client's turn if it has one and over, which is called with the lock held, returns true.
+func (m *fetchMemory) endTurn(over func() bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.turn != nil && over() {
+		m.turn.release()
+		m.turn = nil
+	}
+}
+
+// beginFetch gives the following records a charge of their own.
+func (m *fetchMemory) beginFetch() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.open = false
+}
+
+// OnFetchRecordBuffered implements kgo.HookFetchRecordBuffered.
+func (m *fetchMemory) OnFetchRecordBuffered(r *kgo.Record) {
+	size := recordBytes + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += headerBytes + len(h.Key) + len(h.Value)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.open || len(m.fetches) == 0 {
+		m.fetches, m.open = append(m.fetches, fetchCharge{hold: m.pool.Hold(ledger.Mountpoint(m.mountpoint))}), true
+	}
+	m.decoded++
+	last := &m.fetches[len(m.fetches)-1]
+	last.hold.Charge(int64(size))
+	last.through = m.decoded
+}
+
+// polled ends a turn whose records are charged.
+func (m *fetchMemory) polled() { m.endTurn(func() bool { return m.decoded > m.turn.from }) }
+
+// keep releases the fetches that have none of the last records.
+func (m *fetchMemory) keep(records int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for len(m.fetches) > 0 && m.fetches[0].through <= m.decoded-records {
+		m.fetches[0].hold.Close()
+		m.fetches = m.fetches[1:]
+	}
+}
