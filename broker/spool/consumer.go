@@ -131,9 +131,10 @@ func (c *Consumer) Ack(entries ...Entry) {
 
 // Reject is Ack for an entry that becomes a dead letter. Operators see the first 1024 bytes of the reason.
 func (c *Consumer) Reject(e Entry, reason string) {
+	stored := e.mark()
 	e.Reason = strings.Clone(reason[:min(len(reason), maxReason)])
 	c.Spool().traceDrop(e.Message, "dead_letter")
-	c.settle(settlement{mark: e.mark(), letter: &e})
+	c.settle(settlement{mark: stored, letter: &e})
 }
 
 func (c *Consumer) settle(x settlement) {
@@ -191,7 +192,7 @@ func (s *Spool) roomForLetters(settled []settlement) error {
 	var bytes int64
 	for _, x := range settled {
 		if x.letter != nil {
-			mountpoint, bytes = x.letter.Message.Mountpoint, bytes+x.size
+			mountpoint, bytes = x.letter.Message.Mountpoint, bytes+x.letter.size()
 		}
 	}
 	if bytes == 0 || s.dead == nil {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -175,4 +176,23 @@ func TestConsumer_DeadLettersKeepOutOfTheMargin(t *testing.T) {
 	if err := c.Commit(); err != nil || c.Stalled() || s.Stats().Entries != 0 || s.DeadLetters().Stats().Entries != 1 {
 		t.Errorf("with room: %v, %+v", err, s.Stats())
 	}
+}
+
+func TestDeadLetters_CountTheirReasons(t *testing.T) {
+	set, s := open(t, newDisk(), Config{})
+	m, reason := &mqtt.Message{Mountpoint: "acme", Topic: "t"}, strings.Repeat("x", maxReason)
+	check(s.Append(m, m))
+	c := s.NewConsumer(ConsumerConfig{})
+	c.Reject(must(c.Lease(1, 1))[0], reason)
+	check(c.Commit())
+	if left, dead := s.Stats().Bytes, s.DeadLetters().Stats().Bytes; left != int64(m.Size()) || dead != left+maxReason {
+		t.Errorf("the spool has %d bytes, and its dead letters %d", left, dead)
+	}
+
+	set.ledger.IsTenant = func(string) bool { return true }
+	set.ledger.ShortDisk = func() (int64, int64) { return 130_000, 100_000 }
+	if err := s.Reject(slices.Repeat([]Entry{{Message: m, Reason: reason}}, 10)); !errors.Is(err, ledger.ErrDiskMargin) {
+		t.Errorf("ten dead letters near the margin: got %v", err)
+	}
+	check(s.Reject([]Entry{{Message: m, Reason: reason}}))
 }

@@ -76,7 +76,7 @@ type Entry struct {
 }
 
 // size returns the bytes that the entry counts in a Spool.
-func (e *Entry) size() int64 { return int64(e.Message.Size() + len(e.Note)) }
+func (e *Entry) size() int64 { return int64(e.Message.Size() + len(e.Note) + len(e.Reason)) }
 
 // Time returns when the message arrived at the broker.
 func (e *Entry) Time() time.Time { return time.Unix(0, int64(e.ID.Time)) }

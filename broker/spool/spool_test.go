@@ -121,7 +121,7 @@ func exact(t *testing.T, s *Spool) {
 		if want.Entries == 0 {
 			want.Oldest = e.Time()
 		}
-		want.Entries, want.Bytes = want.Entries+1, want.Bytes+int64(e.Message.Size())
+		want.Entries, want.Bytes = want.Entries+1, want.Bytes+e.size()
 	}
 	if s.settled() && s.pool.Used() != want.Bytes {
 		t.Errorf("the ledger has %d bytes, want %d", s.pool.Used(), want.Bytes)

@@ -17,17 +17,22 @@ import (
 const maxReason = 1024
 
 // Reject appends messages that are not in the spool to its dead letters, and waits for the one commit. The caller sets
-// Message and Reason of the entries, and Reject their IDs. The errors are those of Append, or a Refusal for a share of the disk.
+// Message and Reason of the entries, and Reject their IDs. The errors are those of Append, a Refusal for a share of the disk,
+// and ledger.ErrDiskMargin.
 func (s *Spool) Reject(entries []Entry) error {
 	if s.dead == nil {
 		return errNoDeadLetters
 	}
-	now := time.Now()
+	now, mountpoint, bytes := time.Now(), "", int64(0)
 	s.mu.Lock()
 	for i, e := range entries {
 		entries[i].ID, entries[i].Reason = s.ids.next(now), e.Reason[:min(len(e.Reason), maxReason)]
+		mountpoint, bytes = e.Message.Mountpoint, bytes+entries[i].size()
 	}
 	s.mu.Unlock()
+	if err := s.set.ledger.CheckMove(mountpoint, s.dead.Stats().Bytes, bytes); err != nil {
+		return err
+	}
 	err := s.dead.appendEntries(firstMessage(entries), entries)
 	if err == nil {
 		s.count(Counters{Rejected: int64(len(entries))})
@@ -167,7 +172,7 @@ type totals struct {
 func (s *Spool) totalsLocked(through uint64, list []mark) totals {
 	t := totals{max(s.trimmed, through), s.newest, s.stats.Entries - int64(len(list)), s.stats.Bytes}
 	for _, m := range list {
-		t.bytes = max(0, t.bytes-m.size) // earlier builds have counted messages with long names as smaller
+		t.bytes = max(0, t.bytes-m.size) // earlier builds have counted dead letters and messages with long names as smaller
 	}
 	if t.trimmed >= t.newest { // store repair may have given up entries that are still counted
 		t.entries, t.bytes = 0, 0
