@@ -21,7 +21,7 @@ type Handler interface {
 }
 
 // ReadLimiter is a Handler that may not consume a long read soon. Engines that share their read buffer ask it, because they have to
-// keep a copy of the rest.
+// keep a copy of the rest. All engines ask it while it has no group, so that it can join one before a large packet is complete.
 type ReadLimiter interface {
 	// ReadLimit returns the maximum number of bytes for the next read, at least 1. It is called like Receive.
 	ReadLimit() int

@@ -256,3 +256,23 @@ func TestWrite_SmallBuffersInAGroup(t *testing.T) {
 		t.Errorf("the engine holds %d bytes for a client that does not read", n)
 	}
 }
+
+type shortReader struct{ *funcs }
+
+func (shortReader) ReadLimit() int { return 3 }
+
+func TestConn_ReadLimit(t *testing.T) {
+	server, client := tcpPair(t)
+	e, reads := New(Options{}), make(chan string, 2)
+	defer e.Close(nil)
+	defer client.Close()
+	e.Add(server, func(engine.Conn) engine.Handler {
+		return shortReader{&funcs{receive: func(p []byte) (int, bool) { reads <- string(p); return len(p), false }}}
+	})
+	_, _ = client.Write([]byte("abcde"))
+	for _, want := range []string{"abc", "de"} {
+		if got := <-reads; got != want {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+}

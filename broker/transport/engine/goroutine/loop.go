@@ -148,6 +148,9 @@ func (c *conn) read() (step, time.Time) {
 // fill reads once.
 func (c *conn) fill() (int, error) {
 	room := c.in.room(&c.server.pools)
+	if h, limits := c.handler.(engine.ReadLimiter); limits && engine.GroupOf(c.handler) == nil {
+		room = room[:min(len(room), h.ReadLimit())]
+	}
 	n, err := c.nc.Read(room)
 	c.in.added(n)
 	if n < len(room) {
