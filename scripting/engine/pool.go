@@ -131,8 +131,12 @@ func (p *pool) take(tenant string, timeout time.Duration) (*instance, error) {
 	// With keep all states were created in advance, but a discarded one may be missing.
 	if n := p.created.Add(1); n <= int64(len(p.free)) {
 		memory, ok := p.reserve(tenant, n)
-		if ok && (memory == nil || p.countCreation(tenant)) {
-			return p.create(memory)
+		if ok && (memory == nil || p.countCreation(tenant, 1)) {
+			in, err := p.create(memory)
+			if err != nil && memory != nil {
+				p.countCreation(tenant, -1)
+			}
+			return in, err
 		}
 		memory.Close()
 	}
@@ -149,17 +153,18 @@ func (p *pool) reserve(tenant string, n int64) (memory *ledger.Hold, ok bool) {
 	return memory, memory.Reserve(p.stateBytes) == nil
 }
 
-// countCreation counts a charged state that a tenant is about to create. It returns false if neverBlocks rules that out.
-func (p *pool) countCreation(tenant string) bool {
+// countCreation counts a charged state that a tenant is about to create (n = 1) or has failed to create (n = -1). It returns false if
+// neverBlocks rules that out.
+func (p *pool) countCreation(tenant string, n int) bool {
 	if !p.neverBlocks {
 		return true
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.creations[tenant] >= runtime.GOMAXPROCS(0) {
+	if p.creations[tenant]+n > runtime.GOMAXPROCS(0) {
 		return false
 	}
-	p.creations[tenant]++
+	p.creations[tenant] += n
 	return true
 }
 

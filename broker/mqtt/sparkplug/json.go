@@ -17,17 +17,21 @@ import (
 var ErrTooLarge = errors.New("the decoded Sparkplug payload is too large")
 
 // JSON converts a payload to a JSON object of about limit bytes at most. Metrics without a name or a data type get
-// those of birth, which may be nil. undefined is the number of metrics that have no name afterwards.
+// those of birth, which may be nil. undefined is the number of metrics that have no name afterwards. budget, which may be nil,
+// is asked for the memory besides the text: up to four times limit.
 //
 // The object has the members timestamp, seq, uuid and body if the payload has them, the array metrics, and the object
 // values with the last value of each name. docs/guides/sparkplug.md describes them.
-func JSON(payload []byte, birth *Birth, limit int) (text []byte, undefined int, err error) {
+func JSON(payload []byte, birth *Birth, limit int, budget Budget) (text []byte, undefined int, err error) {
 	w := writer{limit: limit, index: map[string]int{}}
 	left := 4 * int64(limit) // buffers double
 	w.budget = func(bytes int64) error {
 		left -= bytes
 		if left < 0 {
 			return ErrTooLarge
+		}
+		if budget != nil {
+			return budget(bytes)
 		}
 		return nil
 	}

@@ -46,7 +46,7 @@ func compress(algorithm string, payload []byte) []byte {
 
 func decode(t *testing.T, payload []byte, birth *Birth) (text, values string) {
 	t.Helper()
-	b, _, err := JSON(payload, birth, 1<<20)
+	b, _, err := JSON(payload, birth, 1<<20, nil)
 	var parsed struct{ Values json.RawMessage }
 	if err == nil {
 		err = json.Unmarshal(b, &parsed)
@@ -108,7 +108,7 @@ func TestJSON_ResolvesByBirthAndByExcerpt(t *testing.T) {
 			t.Fatalf("%v, %v, %q", err, err2, excerpt)
 		}
 		for _, b := range []*Birth{whole, part} {
-			if got, undefined, err := JSON(wrap(data), b, 1<<20); string(got) != want || undefined != 1 {
+			if got, undefined, err := JSON(wrap(data), b, 1<<20, nil); string(got) != want || undefined != 1 {
 				t.Errorf("%d undefined, %v\ngot  %s\nwant %s", undefined, err, got, want)
 			}
 		}
@@ -123,12 +123,12 @@ func TestJSON_Errors(t *testing.T) {
 	for want, payload := range map[string][]byte{"not a valid": []byte(`{"online":true}`), "nested": deep, "neither": compress("LZ4", nil),
 		"more than": compress("", make([]byte, 4<<20)), "cannot have 3 bytes": sub(2, num(4, 23), array("000000")),
 		"cannot have 5 bytes": sub(2, num(4, 32), array("ffffffff00"))} {
-		if _, _, err := JSON(payload, nil, 1<<20); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := JSON(payload, nil, 1<<20, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
 	birth, _ := ParseBirth(sub(2, str(1, strings.Repeat("n", 1000)), num(2, 1)), nil)
-	if _, _, err := JSON(bytes.Repeat(sub(2, num(2, 1)), 1000), birth, 10_000); !errors.Is(err, ErrTooLarge) {
+	if _, _, err := JSON(bytes.Repeat(sub(2, num(2, 1)), 1000), birth, 10_000, nil); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -166,7 +166,7 @@ func FuzzJSON(f *testing.F) {
 		if _, err := ParseBirth(birth.Excerpt(payload, nil), nil); err != nil {
 			t.Error(err)
 		}
-		if text, _, err := JSON(payload, birth, 1<<20); err == nil && !json.Valid(text) {
+		if text, _, err := JSON(payload, birth, 1<<20, nil); err == nil && !json.Valid(text) {
 			t.Errorf("%s", text)
 		}
 	})

@@ -49,7 +49,7 @@ func (s *sink) decodeSparkplug(ctx context.Context, m *mqtt.Message, note []byte
 	}
 	decoded, undefined := *m, 0
 	for again := true; again; again = errors.Is(err, sparkplug.ErrTooLarge) && e.grow(ctx) {
-		decoded.Payload, undefined, err = sparkplug.JSON(m.Payload, birth, e.limit)
+		decoded.Payload, undefined, err = sparkplug.JSON(m.Payload, birth, e.limit, nil)
 	}
 	if err != nil {
 		return m, err

@@ -39,12 +39,13 @@ func (b *binding) sparkplugDecode(L *lua.LState) int {
 		if !ok {
 			reject("the topic is not spBv1.0/GROUP/TYPE/NODE[/DEVICE]")
 		}
+		charge := func(bytes int64) error {
+			b.state.Charge(L, int(bytes))
+			return nil
+		}
 		var birth *sparkplug.Birth
 		if stored, _ := b.state.Value(sparkplug.StoredKey{}).(*sparkplug.Stored); stored != nil && stored.Topic == string(topic) {
-			birth, _ = sparkplug.ParseBirth(stored.Excerpt, func(bytes int64) error { // it is valid
-				b.state.Charge(L, int(bytes))
-				return nil
-			})
+			birth, _ = sparkplug.ParseBirth(stored.Excerpt, charge) // it is valid
 		} else if b.Births != nil {
 			birth = b.Births.Birth(string(mountpoint), t)
 		}
@@ -52,7 +53,7 @@ func (b *binding) sparkplugDecode(L *lua.LState) int {
 		for limit := 4096 + 8*len(payload); ; limit *= 4 {
 			b.state.Spend(L, limit/32)
 			b.state.Charge(L, limit)
-			text, undefined, err := sparkplug.JSON([]byte(payload), birth, limit)
+			text, undefined, err := sparkplug.JSON([]byte(payload), birth, limit, charge)
 			if errors.Is(err, sparkplug.ErrTooLarge) {
 				continue
 			}
