@@ -179,7 +179,7 @@ func TestConsumer_DeadLettersKeepOutOfTheMargin(t *testing.T) {
 }
 
 func TestDeadLetters_CountTheirReasons(t *testing.T) {
-	set, s := open(t, newDisk(), Config{})
+	_, s := open(t, newDisk(), Config{})
 	m, reason := &mqtt.Message{Mountpoint: "acme", Topic: "t"}, strings.Repeat("x", maxReason)
 	check(s.Append(m, m))
 	c := s.NewConsumer(ConsumerConfig{})
@@ -188,11 +188,4 @@ func TestDeadLetters_CountTheirReasons(t *testing.T) {
 	if left, dead := s.Stats().Bytes, s.DeadLetters().Stats().Bytes; left != int64(m.Size()) || dead != left+maxReason {
 		t.Errorf("the spool has %d bytes, and its dead letters %d", left, dead)
 	}
-
-	set.ledger.IsTenant = func(string) bool { return true }
-	set.ledger.ShortDisk = func() (int64, int64) { return 130_000, 100_000 }
-	if err := s.Reject(slices.Repeat([]Entry{{Message: m, Reason: reason}}, 10)); !errors.Is(err, ledger.ErrDiskMargin) {
-		t.Errorf("ten dead letters near the margin: got %v", err)
-	}
-	check(s.Reject([]Entry{{Message: m, Reason: reason}}))
 }

@@ -81,7 +81,7 @@ func (s *Spool) isSmall(owner mqtt.Principal) bool {
 func (s *Spool) releaseLocked(owner mqtt.Principal, bytes int64) {
 	own := min(bytes, s.pool.UsedBy(owner))
 	s.pool.Release(owner, own)
-	s.pool.Release(mqtt.Principal{}, bytes-own)
+	s.pool.Release(mqtt.Principal{}, min(bytes-own, s.pool.UsedBy(mqtt.Principal{}))) // see totalsLocked
 }
 
 // exceedsShareLocked reports whether a message must be refused or dropped because of Config.Fair.

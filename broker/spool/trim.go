@@ -17,22 +17,18 @@ import (
 const maxReason = 1024
 
 // Reject appends messages that are not in the spool to its dead letters, and waits for the one commit. The caller sets
-// Message and Reason of the entries, and Reject their IDs. The errors are those of Append, a Refusal for a share of the disk,
-// and ledger.ErrDiskMargin.
+// Message and Reason of the entries, and Reject their IDs. The errors are those of Append, or a Refusal for a share of the disk.
+// Only the first entry is checked against that share, so the others should have about a megabyte at most.
 func (s *Spool) Reject(entries []Entry) error {
 	if s.dead == nil {
 		return errNoDeadLetters
 	}
-	now, mountpoint, bytes := time.Now(), "", int64(0)
+	now := time.Now()
 	s.mu.Lock()
 	for i, e := range entries {
 		entries[i].ID, entries[i].Reason = s.ids.next(now), e.Reason[:min(len(e.Reason), maxReason)]
-		mountpoint, bytes = e.Message.Mountpoint, bytes+entries[i].size()
 	}
 	s.mu.Unlock()
-	if err := s.set.ledger.CheckMove(mountpoint, s.dead.Stats().Bytes, bytes); err != nil {
-		return err
-	}
 	err := s.dead.appendEntries(firstMessage(entries), entries)
 	if err == nil {
 		s.count(Counters{Rejected: int64(len(entries))})

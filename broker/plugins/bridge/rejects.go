@@ -56,7 +56,7 @@ func (q *rejectQueue) add(p *packet.Publish, why string) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	b := &q.next
-	b.entries, b.acks, b.bytes = append(b.entries, e), append(b.acks, ack), b.bytes+e.Message.Size()
+	b.entries, b.acks, b.bytes = append(b.entries, e), append(b.acks, ack), b.bytes+e.Message.Size()+len(why)
 	q.changed.Broadcast()
 	return nil
 }

@@ -141,6 +141,8 @@ func (s *sink) preview(ctx context.Context, e *spool.Entry) admin.Table {
 	x := item{entry: e}
 	s.prepare(ctx, &x, s.maxExpanded())
 	switch {
+	case ctx.Err() != nil && (x.reason != "" || x.certain && x.failure != nil):
+		return add("timeout", "the other sinks of the tenant are busy with large messages; try again", true)
 	case x.reason != "":
 		return add("dead letter", x.reason, true)
 	case x.failure != nil && !x.certain:

@@ -4,7 +4,8 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"math"
+	"io"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -18,9 +19,9 @@ import (
 type fetchLimiter struct {
 	inner  kgo.Decompressor
 	memory *fetchMemory
-	wait   func(time.Duration) bool // memory.awaitTurn with a timeout
-	limit  int64                    // bytes for one batch; a fetch ends with the batch that exceeds a quarter of this
-	used   atomic.Int64             // since the last response of any server
+	wait   func() bool  // memory.awaitTurn for maxWait
+	limit  int64        // bytes for one batch; a fetch ends with the batch that exceeds a quarter of this
+	used   atomic.Int64 // since the last response of any server
 
 	cut     atomic.Bool                      // a fetch has ended with errFetchFull since the last call of pause
 	backoff func(failures int) time.Duration // the default of the client
@@ -36,8 +37,8 @@ func newFetchLimiter(ctx context.Context, memory *fetchMemory) (*fetchLimiter, e
 		return nil, err
 	}
 	defer idle.Close()
-	wait := func(timeout time.Duration) bool {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
+	wait := func() bool {
+		ctx, cancel := context.WithTimeout(ctx, maxWait)
 		defer cancel()
 		return memory.awaitTurn(ctx)
 	}
@@ -62,21 +63,53 @@ func (l *fetchLimiter) pause(failures int) time.Duration {
 // smallFetch is the size of a response, in bytes, that needs a turn only if it is compressed. Its records take up to forty times as much.
 const smallFetch = 32 << 10
 
-// OnBrokerRead implements kgo.HookBrokerRead. The client calls it before it decodes a response, and has separate connections for fetches.
-func (l *fetchLimiter) OnBrokerRead(_ kgo.BrokerMetadata, key int16, bytes int, _, _ time.Duration, _ error) {
-	if key != kmsg.Fetch.Int16() {
-		return
-	}
-	if bytes > smallFetch {
-		l.wait(math.MaxInt64)
-	}
-	l.used.Store(0)
-	l.memory.beginFetch()
+// maxWait is how long a fetch waits for its turn before it is repeated. A rebalance waits for it, and keeps the member from freeing memory.
+const maxWait = 3 * time.Second
+
+// wrap is the function for kafka.NewWrappedClient.
+func (l *fetchLimiter) wrap(c net.Conn) net.Conn { return &fetchConn{Conn: c, limiter: l} }
+
+// fetchConn holds back a large response to a fetch until it may be decoded. No hook of the client can refuse uncompressed records.
+// The client writes whole requests, and has a connection to each server with one fetch at a time and nothing else.
+//
+// Spec: Apache Kafka protocol guide, "Common Request and Response Structure".
+type fetchConn struct {
+	net.Conn
+	limiter *fetchLimiter
+	fetched atomic.Bool // the next input is the size of the response to a fetch
 }
 
-// Decompress implements kgo.Decompressor. It must not wait long: a rebalance waits for it, and keeps the member from freeing memory.
+// Write implements net.Conn.
+func (c *fetchConn) Write(p []byte) (int, error) {
+	c.fetched.Store(len(p) >= 6 && kmsg.Key(binary.BigEndian.Uint16(p[4:])) == kmsg.Fetch)
+	return c.Conn.Write(p)
+}
+
+// Read implements net.Conn.
+func (c *fetchConn) Read(p []byte) (int, error) {
+	if !c.fetched.Swap(false) {
+		return c.Conn.Read(p)
+	}
+	n, err := io.ReadAtLeast(c.Conn, p, 4)
+	if err == nil && binary.BigEndian.Uint32(p) > smallFetch && !c.limiter.wait() {
+		c.limiter.cut.Store(true)
+		return 0, errFetchFull
+	}
+	return n, err
+}
+
+// OnBrokerRead implements kgo.HookBrokerRead.
+func (l *fetchLimiter) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.Fetch.Int16() {
+		l.used.Store(0)
+		l.memory.beginFetch()
+	}
+}
+
+// Decompress implements kgo.Decompressor.
 func (l *fetchLimiter) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	if l.used.Load() > l.limit/4 || !l.memory.hasTurn() && !l.wait(2*maxTurn) {
+	if l.used.Load() > l.limit/4 || !l.memory.hasTurn() && !l.wait() {
+		l.used.Store(l.limit) // the other partitions do not wait again
 		l.cut.Store(true)
 		return nil, errFetchFull
 	}

@@ -3,6 +3,7 @@ package source
 import (
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,12 +18,20 @@ import (
 
 // limitedPoll returns a function that polls the topic a with a limit of 1 MB.
 func limitedPoll(t *testing.T, server *kafkatest.Cluster) func() kgo.Fetches {
-	limiter, err := newFetchLimiter(t.Context(), &fetchMemory{limit: 1 << 20, isTenant: func() bool { return false }})
+	return pollWith(t, server, &fetchMemory{limit: 1 << 20, isTenant: func() bool { return false }})
+}
+
+func pollWith(t *testing.T, server *kafkatest.Cluster, memory *fetchMemory) func() kgo.Fetches {
+	limiter, err := newFetchLimiter(t.Context(), memory)
 	if err != nil {
 		t.Fatal(err)
 	}
 	limiter.backoff = func(int) time.Duration { return time.Hour } // a full fetch is no failure
-	client, err := kgo.NewClient(limiter.options(kgo.SeedBrokers(server.Address), kgo.ConsumeTopics("a"))...)
+	dial := func(_ context.Context, network, address string) (net.Conn, error) {
+		c, err := net.Dial(network, address)
+		return limiter.wrap(c), err
+	}
+	client, err := kgo.NewClient(limiter.options(kgo.Dialer(dial), kgo.MetadataMinAge(250*time.Millisecond), kgo.SeedBrokers(server.Address), kgo.ConsumeTopics("a"))...)
 	if err != nil {
 		t.Fatal(err)
 	}

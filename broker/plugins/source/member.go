@@ -100,12 +100,12 @@ func (m *member) consume(ctx context.Context) error {
 	join := sync.OnceFunc(func() { close(joined) })
 	memory := &fetchMemory{pool: m.pool(), mountpoint: s.settings.Mountpoint, limit: int64(m.maxBatchBytes()), turns: m.turns,
 		isTenant: func() bool { return m.host.Tenants().Of(s.settings.Mountpoint) != nil }}
-	defer memory.keep(0)
-	limiter, err := newFetchLimiter(lasting, memory)
+	defer memory.close()
+	limiter, err := newFetchLimiter(ctx, memory)
 	if err != nil {
 		return err
 	}
-	client, err := kafka.NewClient(s.server, limiter.options(kgo.WithContext(lasting), kgo.ConsumerGroup(s.group), kgo.ConsumeTopics(s.topics...),
+	client, err := kafka.NewWrappedClient(s.server, limiter.wrap, limiter.options(kgo.WithContext(lasting), kgo.ConsumerGroup(s.group), kgo.ConsumeTopics(s.topics...),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.SessionTimeout(sessionTimeout), kgo.RequestRetries(3),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxBytes(1<<20),
 		kgo.DisableFetchSessions(), // so that each partition is the first of a fetch in turn
@@ -129,7 +129,7 @@ func (m *member) consume(ctx context.Context) error {
 		if err := m.deliver(ctx, lasting, client, fetches.Records()); err != nil {
 			return err
 		}
-		memory.keep(client.BufferedFetchRecords())
+		memory.finish(fetches.NumRecords())
 		for _, e := range fetches.Errors() {
 			if large, is := errors.AsType[*kgo.ErrDecompressTooLarge](e.Err); is {
 				return fmt.Errorf("a batch in partition %d of %s needs more than %d bytes after decompression; raise memory_limit, or skip it by setting the group's offset to %d",
@@ -140,6 +140,10 @@ func (m *member) consume(ctx context.Context) error {
 			}
 		}
 		client.AllowRebalance()
+		if memory.starved.Load() && fetches.NumRecords() == 0 && memory.full() {
+			m.status.Set(m.node.Name(), "down", "other sources of the tenant hold its memory for records; see their errors, or raise memory_limit")
+			continue
+		}
 		select {
 		case <-joined:
 			m.status.Set(m.node.Name(), "up", "")
@@ -178,10 +182,8 @@ func (m *member) deliver(ctx, lasting context.Context, client *kgo.Client, recor
 	var backoff retry.Backoff
 	for began := time.Now(); len(records) > 0; {
 		n, refusal := m.publish(ctx, entries)
-		if dead := slices.DeleteFunc(slices.Clone(entries[:n]), func(e spool.Entry) bool { return e.Reason == "" }); len(dead) > 0 {
-			if err := m.insist(ctx, func() error { return m.retried.Spool().Reject(dead) }); err != nil {
-				return err
-			}
+		if err := m.reject(ctx, entries[:n]); err != nil {
+			return err
 		}
 		if n > 0 {
 			if err := client.CommitRecords(lasting, records[:n]...); err != nil {
@@ -200,6 +202,22 @@ func (m *member) deliver(ctx, lasting context.Context, client *kgo.Client, recor
 		if n == 0 {
 			m.retried.Fail(m.down(refusal).Error())
 		}
+	}
+	return nil
+}
+
+// reject stores the entries that have a Reason as dead letters, a megabyte at a time.
+func (m *member) reject(ctx context.Context, entries []spool.Entry) error {
+	dead := slices.DeleteFunc(slices.Clone(entries), func(e spool.Entry) bool { return e.Reason == "" })
+	for len(dead) > 0 {
+		n := 1
+		for room := 1 << 20; n < len(dead) && dead[n].Message.Size() <= room; n++ {
+			room -= dead[n].Message.Size()
+		}
+		if err := m.insist(ctx, func() error { return m.retried.Spool().Reject(dead[:n]) }); err != nil {
+			return err
+		}
+		dead = dead[n:]
 	}
 	return nil
 }

@@ -2,7 +2,9 @@ package source
 
 import (
 	"context"
+	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -12,8 +14,12 @@ import (
 	"github.com/lunemq/lunemq/broker/retry"
 )
 
-// maxTurn ends the turn of a fetch that has no records, or whose member does not poll.
-const maxTurn = 500 * time.Millisecond
+// The client does not report the end of its decoding. So a turn ends when the member has polled, afterRecord after the last record, or after
+// maxTurn without one.
+const (
+	maxTurn     = 500 * time.Millisecond
+	afterRecord = 5 * time.Millisecond
+)
 
 // fetchMemory charges the decoded records of one Kafka client to the ledger. Their size is known only afterwards, so the sources of a tenant
 // decode one fetch at a time, and none while they hold limit bytes. Safe for concurrent use.
@@ -24,11 +30,14 @@ type fetchMemory struct {
 	isTenant   func() bool
 	turns      *fair.Slots // of all sources
 
-	mu      sync.Mutex
-	fetches []fetchCharge // oldest first
-	decoded int64         // records so far
-	open    bool          // the next record belongs to the last element of fetches
-	turn    *decodingTurn // nil if this client does not have it
+	starved atomic.Bool // the last awaitTurn has failed
+
+	mu       sync.Mutex
+	fetches  []fetchCharge // oldest first
+	decoded  int64         // records so far
+	finished int64         // records that were delivered or discarded
+	open     bool          // the next record belongs to the last element of fetches
+	turn     *decodingTurn // nil if this client does not have it
 }
 
 // fetchCharge is the memory of one fetch. Its records share buffers, so it is released after the last one.
@@ -39,11 +48,13 @@ type fetchCharge struct {
 
 type decodingTurn struct {
 	release func()
+	timer   *time.Timer
 	from    int64 // fetchMemory.decoded at its beginning
 }
 
 // awaitTurn waits until a fetch may be decoded. It returns false if ctx has ended first.
-func (m *fetchMemory) awaitTurn(ctx context.Context) bool {
+func (m *fetchMemory) awaitTurn(ctx context.Context) (ok bool) {
+	defer func() { m.starved.Store(!ok) }()
 	if !m.isTenant() {
 		return true
 	}
@@ -51,7 +62,7 @@ func (m *fetchMemory) awaitTurn(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	for m.pool.UsedIn(m.mountpoint) >= m.limit {
+	for m.full() {
 		if !retry.Sleep(ctx, 10*time.Millisecond) {
 			release()
 			return false
@@ -59,11 +70,13 @@ func (m *fetchMemory) awaitTurn(ctx context.Context) bool {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	turn := &decodingTurn{release, m.decoded}
+	turn := &decodingTurn{release: release, from: m.decoded}
 	m.turn = turn
-	time.AfterFunc(maxTurn, func() { m.endTurn(func() bool { return m.turn == turn }) })
+	turn.timer = time.AfterFunc(maxTurn, func() { m.endTurn(func() bool { return m.turn == turn }) })
 	return true
 }
+
+func (m *fetchMemory) full() bool { return m.pool.UsedIn(m.mountpoint) >= m.limit }
 
 // hasTurn reports whether the client may go on decoding without awaitTurn.
 func (m *fetchMemory) hasTurn() bool {
@@ -77,6 +90,7 @@ func (m *fetchMemory) endTurn(over func() bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.turn != nil && over() {
+		m.turn.timer.Stop()
 		m.turn.release()
 		m.turn = nil
 	}
@@ -104,16 +118,30 @@ func (m *fetchMemory) OnFetchRecordBuffered(r *kgo.Record) {
 	last := &m.fetches[len(m.fetches)-1]
 	last.hold.Charge(int64(size))
 	last.through = m.decoded
+	if m.turn != nil {
+		m.turn.timer.Reset(afterRecord)
+	}
+}
+
+// OnFetchRecordUnbuffered implements kgo.HookFetchRecordUnbuffered.
+func (m *fetchMemory) OnFetchRecordUnbuffered(_ *kgo.Record, polled bool) {
+	if !polled {
+		m.finish(1)
+	}
 }
 
 // polled ends a turn whose records are charged.
 func (m *fetchMemory) polled() { m.endTurn(func() bool { return m.decoded > m.turn.from }) }
 
-// keep releases the fetches that have none of the last records.
-func (m *fetchMemory) keep(records int64) {
+// close releases everything, after the client was closed.
+func (m *fetchMemory) close() { m.finish(math.MaxInt32) }
+
+// finish counts the oldest records as gone.
+func (m *fetchMemory) finish(records int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for len(m.fetches) > 0 && m.fetches[0].through <= m.decoded-records {
+	m.finished += int64(records)
+	for len(m.fetches) > 0 && m.fetches[0].through <= m.finished {
 		m.fetches[0].hold.Close()
 		m.fetches = m.fetches[1:]
 	}

@@ -2,14 +2,17 @@ package source
 
 import (
 	"context"
+	"crypto/rand"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/plugins/sink/kafka/kafkatest"
 )
 
 func TestFetchMemory_SourcesOfATenantShareALimit(t *testing.T) {
@@ -33,12 +36,35 @@ func TestFetchMemory_SourcesOfATenantShareALimit(t *testing.T) {
 		a.OnFetchRecordBuffered(&kgo.Record{})
 		a.OnFetchRecordBuffered(&kgo.Record{})
 		a.polled()
-		a.keep(1)
+		a.finish(1)
 		expect(b, false, "while a record of a large fetch is left")
 		expect(source("beta"), true, "in another tenant")
-		a.keep(0)
+		a.finish(1)
 		expect(b, true, "after the last record")
 		time.Sleep(maxTurn)
 		expect(a, true, "after a fetch without records")
 	})
+}
+
+// TestFetchLimiter_RepeatsAFetchThatHadNoTurn: the wait ends by itself, since a rebalance and Close cannot interrupt it, and loses nothing.
+func TestFetchLimiter_RepeatsAFetchThatHadNoTurn(t *testing.T) {
+	noise := make([]byte, 2*smallFetch)
+	_, _ = rand.Read(noise)
+	for name, value := range map[string][]byte{"uncompressed": noise, "compressed": make([]byte, 1000)} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server := kafkatest.Start(t, 1, "a")
+			server.Produce("a", "k", string(value))
+			memory := &fetchMemory{pool: new(ledger.Ledger).Pool(ledger.Budget{Name: "records"}), mountpoint: "acme", limit: 1 << 20,
+				isTenant: func() bool { return true }, turns: new(fair.Slots)}
+			other := memory.pool.Hold(ledger.Mountpoint("acme"))
+			other.Charge(memory.limit)
+			poll := pollWith(t, server, memory)
+			brokertest.Eventually(t, memory.starved.Load)
+			other.Close()
+			if fetches := poll(); fetches.Err() != nil || fetches.NumRecords() != 1 {
+				t.Errorf("got %d records, error %v", fetches.NumRecords(), fetches.Err())
+			}
+		})
+	}
 }

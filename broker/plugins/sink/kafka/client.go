@@ -2,7 +2,9 @@ package kafka
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"net"
 	"regexp"
 	"slices"
 	"time"
@@ -36,15 +38,29 @@ func Check(c *target.Config, topics ...string) error {
 
 // NewClient returns a client with the hosts, the TLS settings and the login of c. An error is a *target.Error.
 func NewClient(c *target.Config, options ...kgo.Opt) (*kgo.Client, error) {
+	return NewWrappedClient(c, func(conn net.Conn) net.Conn { return conn }, options...)
+}
+
+// NewWrappedClient is NewClient with a function that wraps each connection, above TLS.
+func NewWrappedClient(c *target.Config, wrap func(net.Conn) net.Conn, options ...kgo.Opt) (*kgo.Client, error) {
 	options = append(options, kgo.SeedBrokers(c.URL.Hosts(9092)...), kgo.ClientID("lunemq"), kgo.DisableClientMetrics(),
 		kgo.MetadataMinAge(250*time.Millisecond))
 	config, err := c.TLSConfig()
 	if err != nil {
 		return nil, err
 	}
+	dialer := &net.Dialer{Timeout: 10 * time.Second}
+	dial := dialer.DialContext
 	if config != nil {
-		options = append(options, kgo.DialTLSConfig(config))
+		dial = (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext
 	}
+	options = append(options, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return wrap(conn), nil
+	}))
 	switch user, password := c.Login(); {
 	case user == "":
 	case c.SASL == "plain":
