@@ -51,6 +51,12 @@ func (h *Host) ReserveFeedReader(who mqtt.Principal, bytes int64) (*ledger.Hold,
 // RequestMemory returns the pool for the requests and answers of tenants' commands, see admin.WithMemory.
 func (h *Host) RequestMemory() *ledger.Pool { return h.broker.core.Node.RequestMemory() }
 
+// MemoryLimit returns the effective memory_limit in bytes; 0 = there is none.
+func (h *Host) MemoryLimit() int64 {
+	_, limit := h.broker.core.Pressure.Memory()
+	return limit
+}
+
 // RecordCost returns the mountpoint that a shared record belongs to, and the bytes of memory that it needs together with all
 // that is derived from it.
 type RecordCost = records.Cost

@@ -258,3 +258,26 @@ func (s *search) container(at, depth int, rest []step) (Kind, int) {
 		}
 	}
 }
+
+// CheckDepth returns ErrDepth if a document is nested more than MaxDepth deep, and ignores other errors. Call it before encoding/json decodes
+// untrusted text into an any: that permits 10,000 levels, which take megabytes of stack.
+func CheckDepth[T string | []byte](document T) error {
+	depth, quoted := 0, false
+	for i := 0; i < len(document) && depth <= MaxDepth; i++ {
+		switch c := document[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == '[' || c == '{':
+			depth++
+		case c == ']' || c == '}':
+			depth--
+		}
+	}
+	if depth > MaxDepth {
+		return ErrDepth
+	}
+	return nil
+}

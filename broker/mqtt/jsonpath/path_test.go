@@ -94,3 +94,12 @@ func TestSkipPlain_EachByteAtEachOffset(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckDepth(t *testing.T) {
+	full := strings.Repeat(`[{"]\"}\\":`, MaxDepth/2)
+	for text, want := range map[string]error{full: nil, full + `"[["`: nil, full + "[]": ErrDepth, strings.Repeat("[],", 2*MaxDepth): nil} {
+		if got := CheckDepth(text); !errors.Is(got, want) {
+			t.Errorf("%s: got %v", text, got)
+		}
+	}
+}

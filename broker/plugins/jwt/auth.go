@@ -2,9 +2,11 @@ package jwt
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -24,10 +26,12 @@ type settings struct {
 
 // authenticator has the hooks of the plugin.
 type authenticator struct {
-	settings *atomic.Pointer[settings]
-	metrics  *metrics
-	turns    *fair.Slots
-	dry      bool // it contacts no provider
+	settings    *atomic.Pointer[settings]
+	metrics     *metrics
+	turns       *fair.Slots
+	isTenant    func(mountpoint string) bool
+	memoryLimit func() int64 // bytes; 0 = none
+	dry         bool         // it contacts no provider
 }
 
 // AuthOnRegister decides about a client whose password is a token, and passes on all others.
@@ -81,7 +85,7 @@ func (a authenticator) check(ctx context.Context, text []byte, c *hook.Client, a
 	if bytes.Count(text, []byte(".")) != 2 { // an ordinary password needs no turn
 		return nil, noToken
 	}
-	work := &turn{slots: a.turns, mountpoint: c.Key.Mountpoint}
+	work := &turn{slots: a.turns, mountpoint: c.Key.Mountpoint, memoryLimit: a.memoryLimit()}
 	ctx = c.WaitContext(ctx)
 	if work.take(ctx) != nil {
 		return nil, hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: errGone.Error()}
@@ -94,6 +98,17 @@ func (a authenticator) check(ctx context.Context, text []byte, c *hook.Client, a
 	providers := slices.DeleteFunc(slices.Clone(a.settings.Load().providers), func(p *provider) bool { return !p.issued(t) })
 	if len(providers) == 0 {
 		return nil, hook.Verdict{InvalidCredentials: true, Reason: fmt.Sprintf("no jwt.NAME.issuer is %.200q, the issuer of the token", t.issuer)}
+	}
+	if a.isTenant(c.Key.Mountpoint) { // the keys and claims of another tenant must not use up its turns
+		first := providers[0]
+		providers = slices.DeleteFunc(providers, func(p *provider) bool {
+			mountpoint, fixed := p.fixedMountpoint()
+			return fixed && mountpoint != c.Key.Mountpoint
+		})
+		if len(providers) == 0 {
+			return nil, hook.Verdict{InvalidCredentials: true,
+				Reason: fmt.Sprintf("the connection belongs to the tenant %s, and %s is another one", c.Key.Mountpoint, first.rule("mountpoint"))}
+		}
 	}
 	l, r := a.try(ctx, work, providers, t, c)
 	switch {
@@ -159,19 +174,23 @@ func (a authenticator) try(ctx context.Context, work *turn, providers []*provide
 	return nil, worst
 }
 
-// turn is the right to compute for a login. The default mountpoint gets all processors, and another one half of them. One turn covers all
-// steps, so that logins do not wait with their decoded tokens.
+// turn is the right to compute for a login. The default mountpoint gets all processors, and another one half of them, but at most one
+// for each memoryPerTurn. One turn covers all steps, so that logins do not wait with their decoded tokens.
 type turn struct {
-	slots      *fair.Slots
-	mountpoint string
-	release    func() // nil = it is not held
+	slots       *fair.Slots
+	mountpoint  string
+	memoryLimit int64  // bytes; 0 = none
+	release     func() // nil = it is not held
 }
+
+// memoryPerTurn is a part of memory_limit. The claims and regular expressions of one token can take some megabytes.
+const memoryPerTurn = 128 << 20
 
 // take waits for the turn. The error is that of ctx.
 func (t *turn) take(ctx context.Context) (err error) {
 	processors := runtime.GOMAXPROCS(0)
 	if t.mountpoint != "" {
-		processors = max(1, processors/2)
+		processors = int(max(1, min(int64(processors/2), cmp.Or(t.memoryLimit, math.MaxInt64)/memoryPerTurn)))
 	}
 	t.release, err = t.slots.Take(ctx, t.mountpoint, processors)
 	return err

@@ -85,6 +85,7 @@ func TestClaims(t *testing.T) {
 	explains(t, b, sign("HS256", "", []byte("guess"), `{"iss":"one"}`), "signature is invalid")
 	explains(t, b, encode([]byte(`{"alg":"none"}`))+"."+encode([]byte(`{"iss":"one"}`))+".", `the algorithm "none"`)
 	explains(t, b, encode([]byte(`{"alg":"HS256","crit":["x"]}`))+"."+encode([]byte(`{"iss":"one"}`))+".", "critical header")
+	explains(t, b, valid(base+`"x":`+strings.Repeat("[", 64)+strings.Repeat("]", 64)), "refused", "nested more than 64 deep")
 	explains(t, b, "an.ordinary.password", "pass", "no JSON Web Token")
 }
 
@@ -294,7 +295,7 @@ func TestCheck_EndsWithTheConnection(t *testing.T) {
 
 func endsWithTheConnection(t *testing.T, mountpoint string) {
 	synctest.Test(t, func(t *testing.T) {
-		a, c := authenticator{turns: new(fair.Slots)}, &hook.Client{Key: mqtt.SessionKey{Mountpoint: mountpoint}}
+		a, c := authenticator{turns: new(fair.Slots), memoryLimit: func() int64 { return 0 }}, &hook.Client{Key: mqtt.SessionKey{Mountpoint: mountpoint}}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		for err := error(nil); err == nil; { // others have all turns
@@ -371,4 +372,13 @@ func TestSource_HeadersAreBounded(t *testing.T) {
 	if _, err := (source{url: server.URL, timeout: time.Minute}).load(t.Context()); !strings.Contains(fmt.Sprint(err), "headers exceeded") {
 		t.Error(err)
 	}
+}
+
+// TestMountpoint_KeysOfAnotherTenantAreNotTried: they may be slow on purpose.
+func TestMountpoint_KeysOfAnotherTenantAreNotTried(t *testing.T) {
+	b := start(t, "jwt.a.secret="+secret, "jwt.a.mountpoint=acme", "listener.tcp.default.mountpoint=beta")
+	forged := sign("HS256", "", []byte("guess"), `{}`) + " --listener=tcp.default"
+	explains(t, b, forged, "signature is invalid")
+	b.Tenants.Update(map[string]*tenancy.Limits{"beta": new(tenancy.NoLimits())})
+	explains(t, b, forged, "refused", "jwt.a.mountpoint is another one")
 }

@@ -50,6 +50,14 @@ type Provider struct {
 
 func (c *Config) names() []string { return slices.Sorted(maps.Keys(c.Providers)) }
 
+// fixedMountpoint returns the mountpoint of all clients of the provider, unless that depends on the listener or the token.
+func (p *Provider) fixedMountpoint() (mountpoint string, fixed bool) {
+	if !p.ofTenant() || strings.Contains(p.Mountpoint, "${") {
+		return "", p.Mountpoint == "off"
+	}
+	return p.Mountpoint, true
+}
+
 // ofTenant reports whether the provider is bound to a mountpoint that may be a tenant.
 func (p *Provider) ofTenant() bool { return p.Mountpoint != "" && p.Mountpoint != "off" }
 

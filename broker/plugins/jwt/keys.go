@@ -140,10 +140,16 @@ type jwk struct {
 // maxKeys bounds the memory of a key set, and the time for a token that names no key.
 const maxKeys = 200
 
+// maxValues bounds the arrays of a key set before they are decoded. A key has about ten values.
+const maxValues = 50 * maxKeys
+
 // parseJWKS reads a JSON Web Key Set. It skips keys that it cannot use, and ignores those for encryption.
 //
 // Spec: RFC 7517 §5.
 func parseJWKS(text []byte) (*keySet, error) {
+	if bytes.Count(text, []byte(",")) >= maxValues {
+		return nil, fmt.Errorf("the JSON Web Key Set has more than %d values; want at most %d keys", maxValues, maxKeys)
+	}
 	var document struct{ Keys []json.RawMessage }
 	if json.Unmarshal(text, &document) != nil || document.Keys == nil {
 		return nil, errors.New(`not a JSON Web Key Set: want an object with the array "keys"`)

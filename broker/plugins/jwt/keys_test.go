@@ -236,4 +236,8 @@ func TestParseJWKS_TooManyKeys(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "has 201 keys") {
 		t.Errorf("got %v", err)
 	}
+	_, err = parseJWKS(setOf(`{"key_ops":[` + strings.Repeat(`"",`, maxValues) + `""]}`))
+	if err == nil || !strings.Contains(err.Error(), "more than 10000 values") {
+		t.Errorf("got %v", err)
+	}
 }

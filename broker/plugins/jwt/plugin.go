@@ -154,10 +154,13 @@ func (p *plugin) startLoaderLocked(ctx context.Context, name string, s source) *
 	l.cache.saved, _ = parseJWKS(p.saved[s.String()]) // nil if there is none
 	l.cache.loaded = func(before, after *keySet, err error) {
 		changed := after != nil && (before == nil || !bytes.Equal(before.text, after.text))
-		if changed {
+		tenant := p.tenantOf(name)
+		if changed && tenant != "" {
+			p.host.ForgetRefusals(tenant, "") // its clients may use a shared listener
+		} else if changed {
 			p.host.ForgetRefusals()
 		}
-		if p.report(name, l, changed, err) {
+		if p.report(name, tenant, l, changed, err) {
 			p.host.OnReady(ctx, func() { p.host.Go(p.save) })
 		}
 	}
@@ -167,8 +170,17 @@ func (p *plugin) startLoaderLocked(ctx context.Context, name string, s source) *
 	return l
 }
 
+// tenantOf returns the tenant that may run a provider, or "".
+func (p *plugin) tenantOf(name string) string {
+	x := conf.Section[Config](p.host.Config()).Providers[name]
+	if mountpoint, _ := x.fixedMountpoint(); p.host.Tenants().Of(mountpoint) != nil {
+		return mountpoint
+	}
+	return ""
+}
+
 // report records the result of a load, and reports whether there are new keys to save.
-func (p *plugin) report(name string, l *loader, changed bool, err error) (unsaved bool) {
+func (p *plugin) report(name, tenant string, l *loader, changed bool, err error) (unsaved bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.loaders[name] != l {
@@ -186,10 +198,10 @@ func (p *plugin) report(name string, l *loader, changed bool, err error) (unsave
 	l.succeeded = time.Now()
 	p.host.Alarms.Clear(AlarmKeysUnavailable, "jwt."+name)
 	if set := l.cache.keys.Load(); changed {
-		p.host.Log.Info("keys of a token provider loaded", "provider", name, "keys", len(set.keys))
+		p.host.Log.Info("keys of a token provider loaded", "provider", name, "mountpoint", tenant, "keys", len(set.keys))
 		if len(set.skipped) > 0 {
 			p.host.Log.Warn("some keys of a token provider are unusable; tokens signed with them are refused", "provider", name,
-				"reason", strings.Join(set.skipped, "; "))
+				"mountpoint", tenant, "reason", admin.Abbreviate(strings.Join(set.skipped, "; "), maxQuoted))
 		}
 	}
 	return unsaved
@@ -221,12 +233,15 @@ func (p *plugin) save() {
 }
 
 func (p *plugin) Hooks() hook.Plugin {
-	turns := new(fair.Slots)
-	return hook.Plugin{Hooks: authenticator{settings: &p.settings, metrics: &p.metrics, turns: turns},
+	live := authenticator{settings: &p.settings, metrics: &p.metrics, turns: new(fair.Slots), memoryLimit: func() int64 { return p.host.MemoryLimit() },
+		isTenant: func(mountpoint string) bool { return p.host.Tenants().Of(mountpoint) != nil }}
+	return hook.Plugin{Hooks: live,
 		Blocks:  func(string) bool { return true }, // a signature takes up to milliseconds, and an unknown key a request
 		NoUsers: func(string) bool { return len(p.settings.Load().providers) == 0 },
 		DryRun: func() any {
-			return authenticator{settings: &p.settings, metrics: new(metrics), turns: turns, dry: true}
+			dry := live
+			dry.metrics, dry.dry = new(metrics), true
+			return dry
 		}}
 }
 

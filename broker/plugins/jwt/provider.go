@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
+	"github.com/lunemq/lunemq/broker/mqtt/jsonpath"
 )
 
 // provider checks the tokens of one jwt.NAME. Immutable.
@@ -125,6 +126,9 @@ func (p *provider) verifyFresh(ctx context.Context, t *token, dry bool, work *tu
 
 // accept checks the claims of a token whose signature is valid.
 func (p *provider) accept(now time.Time, t *token, c *hook.Client) (*login, *refusal) {
+	if err := jsonpath.CheckDepth(decodeMember(t.payload)); err != nil {
+		return nil, p.refuse("", fmt.Errorf("the claims of the token: %w", err))
+	}
 	l, verified := &login{provider: p, key: c.Key}, t.claims()
 	var r *refusal
 	if l.expires, r = p.checkDates(now, verified); r != nil {

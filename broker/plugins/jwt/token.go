@@ -6,6 +6,7 @@ import (
 	"crypto/rsa"
 	"encoding/json"
 	"fmt"
+	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
@@ -92,7 +93,9 @@ const maxVerifyWork = 256
 func verifyWork(public any) int {
 	switch k := public.(type) {
 	case *rsa.PublicKey:
-		return k.N.BitLen() * k.N.BitLen() / (minRSA * minRSA)
+		const usualSteps = 19 // with the exponent 65537
+		steps := max(usualSteps, bits.Len(uint(k.E))+bits.OnesCount(uint(k.E)))
+		return k.N.BitLen() * k.N.BitLen() / (minRSA * minRSA) * steps / usualSteps
 	case *ecdsa.PublicKey:
 		if k.Params().BitSize > 256 {
 			return 16

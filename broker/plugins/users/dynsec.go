@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/jsonpath"
 )
 
 // The topics of Mosquitto's dynamic security protocol.
@@ -98,7 +99,7 @@ func (s service) answer(ctx context.Context, c *hook.Client, payload []byte) []r
 		return []response{{Command: unknownCommand, Error: err.Error()}}
 	}
 	var parsed any
-	if json.Unmarshal(payload, &parsed) != nil {
+	if jsonpath.CheckDepth(payload) != nil || json.Unmarshal(payload, &parsed) != nil {
 		return []response{{Command: unknownCommand, Error: "Payload not valid JSON"}}
 	}
 	body, _ := newObject(parsed)

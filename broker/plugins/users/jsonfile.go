@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/lunemq/lunemq/broker/mqtt/jsonpath"
 )
 
 // lineMember is the member in which parseJSON stores the line of an object. No name in JSON can equal it.
@@ -22,6 +24,9 @@ func parseJSON(path, text string) (any, error) {
 	text = strings.TrimPrefix(text, "\ufeff")
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(text), new(json.RawMessage))); ok {
 		return nil, fmt.Errorf("%s:%d: %w", path, 1+strings.Count(text[:min(int(syntax.Offset), len(text))], "\n"), syntax)
+	}
+	if err := jsonpath.CheckDepth(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	r := jsonReader{decoder: json.NewDecoder(strings.NewReader(text)), text: text, line: 1}
 	r.decoder.UseNumber()
