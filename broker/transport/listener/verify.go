@@ -38,16 +38,43 @@ func (s *tlsState) configFor(from *handshakeConn) *tls.Config {
 // verify returns the chains from a client's certificate to a CA of cafile. sent are the client's certificate
 // and its intermediate CAs. It fails unless one chain passes checkChains.
 func (s *tlsState) verify(sent []*x509.Certificate) ([][]*x509.Certificate, error) {
-	o := x509.VerifyOptions{Roots: s.config.ClientCAs, Intermediates: x509.NewCertPool(),
+	o := x509.VerifyOptions{Roots: s.config.ClientCAs, Intermediates: s.intermediates(sent[1:]),
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-	for _, c := range sent[1:] {
-		o.Intermediates.AddCert(c)
-	}
 	chains, err := withAnyAltName(sent[0]).Verify(o)
 	if err != nil {
 		return nil, untrusted(sent[0], err)
 	}
 	return chains, s.checkChains(chains)
+}
+
+// fewIntermediates is the number of a client's CAs that cannot make a verification slow.
+const fewIntermediates = 2
+
+// intermediates returns the CAs of a client that verify may use. crypto/x509 searches upwards, and tries up to 100 signatures with keys
+// that the client has chosen. So if there are many, only those count that are found downwards from cafile.
+func (s *tlsState) intermediates(sent []*x509.Certificate) *x509.CertPool {
+	usable := x509.NewCertPool()
+	if len(sent) <= fewIntermediates {
+		for _, c := range sent {
+			usable.AddCert(c)
+		}
+		return usable
+	}
+	above := x509.VerifyOptions{Roots: s.config.ClientCAs, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+	for before := 0; len(sent) != before; {
+		var rest []*x509.Certificate
+		level := x509.NewCertPool()
+		for _, c := range sent {
+			if _, err := c.Verify(above); err != nil {
+				rest = append(rest, c)
+				continue
+			}
+			level.AddCert(c)
+			usable.AddCert(c)
+		}
+		before, sent, above.Roots = len(sent), rest, level
+	}
+	return usable
 }
 
 var oidSubjectAltName = asn1.ObjectIdentifier{2, 5, 29, 17}

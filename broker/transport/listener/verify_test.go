@@ -146,3 +146,19 @@ func TestTLS_VerificationNeedsASlot(t *testing.T) {
 	x.admitted(x.ca.Client(x.ca.Issue(t, "device", nil)))
 	releasing.Wait()
 }
+
+// Of many intermediate CAs, in any order, only those below cafile are used.
+func TestIntermediates(t *testing.T) {
+	root := certtest.NewCA(t, "root")
+	upper := root.Intermediate(t, "upper")
+	lower := upper.Intermediate(t, "lower")
+	foreign := certtest.NewCA(t, "root").Intermediate(t, "upper")
+	s := &tlsState{config: &tls.Config{ClientCAs: x509.NewCertPool()}}
+	s.config.ClientCAs.AddCert(root.Cert)
+	want := x509.NewCertPool()
+	want.AddCert(upper.Cert)
+	want.AddCert(lower.Cert)
+	if !s.intermediates([]*x509.Certificate{lower.Cert, foreign.Cert, upper.Cert}).Equal(want) {
+		t.Error("want the two CAs below the root")
+	}
+}
