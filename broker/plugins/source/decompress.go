@@ -69,7 +69,7 @@ const maxWait = 3 * time.Second
 // wrap is the function for kafka.NewWrappedClient.
 func (l *fetchLimiter) wrap(c net.Conn) net.Conn { return &fetchConn{Conn: c, limiter: l} }
 
-// fetchConn holds back a large response to a fetch until it may be decoded. No hook of the client can refuse uncompressed records.
+// fetchConn holds back the end of a large response to a fetch until it may be decoded. No hook of the client can refuse uncompressed records.
 // The client writes whole requests, and has a connection to each server with one fetch at a time and nothing else.
 //
 // Spec: Apache Kafka protocol guide, "Common Request and Response Structure".
@@ -77,6 +77,7 @@ type fetchConn struct {
 	net.Conn
 	limiter *fetchLimiter
 	fetched atomic.Bool // the next input is the size of the response to a fetch
+	left    int64       // unread bytes of a large one
 }
 
 // Write implements net.Conn.
@@ -87,13 +88,20 @@ func (c *fetchConn) Write(p []byte) (int, error) {
 
 // Read implements net.Conn.
 func (c *fetchConn) Read(p []byte) (int, error) {
-	if !c.fetched.Swap(false) {
-		return c.Conn.Read(p)
+	if c.fetched.Swap(false) {
+		n, err := io.ReadFull(c.Conn, p[:4])
+		if size := int64(binary.BigEndian.Uint32(p)); err == nil && size > smallFetch {
+			c.left = size
+		}
+		return n, err
 	}
-	n, err := io.ReadAtLeast(c.Conn, p, 4)
-	if err == nil && binary.BigEndian.Uint32(p) > smallFetch && !c.limiter.wait() {
-		c.limiter.cut.Store(true)
-		return 0, errFetchFull
+	n, err := c.Conn.Read(p)
+	if c.left > 0 {
+		c.left -= int64(n)
+		if c.left <= 0 && !c.limiter.wait() {
+			c.limiter.cut.Store(true)
+			return 0, errFetchFull
+		}
 	}
 	return n, err
 }
