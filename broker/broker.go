@@ -82,7 +82,8 @@ type Options struct {
 	Sockets listener.Keeper
 	// System is the machine; nil = the operating system.
 	System System
-	// TuneGC lets the broker adapt the garbage collector of the whole process to its load and to memory_limit.
+	// TuneGC lets the broker adapt the garbage collector of the whole process to its load and to memory_limit. It also lowers
+	// GOMAXPROCS to one for each 64 MB of that limit.
 	TuneGC bool
 	// Reloading, if set, is called when a reload of the configuration begins. done is called at its end, with Status.
 	Reloading func() (done func(status string))

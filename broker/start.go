@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"time"
 
@@ -125,11 +126,22 @@ func (b *Broker) caughtUp() {
 	b.core.Server.Admission.Open()
 }
 
+// limitProcessors lowers GOMAXPROCS to what memory_limit has room for. It comes before the parts whose size depends on that.
+func (b *Broker) limitProcessors(w *pressure.Watch) {
+	available := runtime.GOMAXPROCS(0)
+	if n := w.Processors(available); b.options.TuneGC && n < available {
+		b.log.Info("the broker uses one processor for each 64 MB of memory_limit; for more, raise it and restart", "processors", n, "available", available)
+		runtime.GOMAXPROCS(n)
+		b.onClose(func() { runtime.GOMAXPROCS(available) })
+	}
+}
+
 // openParts opens what the core is made of. In a cluster it may wait for other nodes.
 func (b *Broker) openParts(cfg *core.Config, alarms *alarm.List) (p core.Parts, err error) {
 	p = core.Parts{Version: b.program.Version, Log: b.log.Logger, Keys: b.keys, Alarms: alarms, Sockets: b.options.Sockets}
 	p.Pressure = pressure.NewWithMeter(&cfg.Pressure, cfg.DataDir, p.Alarms, b.options.System.Meter())
 	b.onClose(p.Pressure.Close)
+	b.limitProcessors(p.Pressure)
 	if cluster := b.program.Cluster; cluster != nil {
 		parent := &Parent{Config: b.Config(), Version: p.Version, Log: p.Log, Alarms: p.Alarms, Pressure: p.Pressure, Shared: b.records.Replica,
 			System: b.options.System, broker: b}

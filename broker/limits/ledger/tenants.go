@@ -18,6 +18,8 @@ const (
 	replicatedShare = 3
 	// brokerBytes is about the memory of the program and its store, and of the single large packets and requests that always pass.
 	brokerBytes = 128 << 20
+	// smallRest is what brokerBytes leave of a small memory_limit, or half of it if that is less.
+	smallRest = 32 << 20
 	// A tenant that has reached its share of TenantMemory can still make small reservations in a pool of which it has
 	// little, for example for the commands that delete its data. These are the divisors of the limit for both.
 	smallReservation = 32
@@ -29,7 +31,7 @@ const (
 func (l *Ledger) LimitTenants(limit func() int64) {
 	l.tenantMemory = l.Pool(Budget{Name: "tenant_memory", Resource: Memory, Separate: true, Limit: func() int64 {
 		n := limit()
-		n -= min(brokerBytes, n/2)
+		n -= min(brokerBytes, max(n/2, n-smallRest))
 		return (n - min(l.aside.Load(), n/2)) / 3 * 2 // the last third is for garbage and the default mountpoint
 	}})
 }

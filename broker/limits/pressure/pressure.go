@@ -145,8 +145,10 @@ func (w *Watch) limitHeap(used, limit int64) {
 	if used >= limit/4 {
 		w.program = max(w.program, w.outside()>>20<<20) // in whole MB, because a change stops all goroutines
 	}
+	const smallHeap = 64 << 20 // below this, constant collections cost more than the excess
+	program := min(max(w.program, programBytes), max(limit/4, limit-smallHeap), limit/2)
 	// Go exceeds its limit by the large allocations that happen during a collection.
-	if n := limit - min(max(w.program, programBytes), limit/4) - limit/receiveShare; n != w.heapLimit {
+	if n := limit - program - limit/receiveShare; n != w.heapLimit {
 		w.heapLimit = n
 		w.setHeapLimit(n)
 	}
@@ -307,6 +309,18 @@ func (w *Watch) Memory() (used, limit int64) {
 		return 0, 0
 	}
 	return w.used.Load(), w.limit.Load()
+}
+
+// memoryPerProcessor is the part of memory_limit that a processor needs. Decoding one certificate, token or packet, a password hash and the
+// call of a script each take megabytes outside the ledger, and as many of them run at once as there are processors.
+const memoryPerProcessor = 64 << 20
+
+// Processors returns how many of the available processors the memory limit has room for. Two always fit.
+func (w *Watch) Processors(available int) int {
+	if _, limit := w.Memory(); limit > 0 {
+		return int(min(int64(available), max(2, limit/memoryPerProcessor)))
+	}
+	return available
 }
 
 // MaxRetained returns the limit for retained messages in bytes. 0 is unlimited.

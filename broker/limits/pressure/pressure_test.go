@@ -325,3 +325,11 @@ func TestWatch_HeapLimitFollowsTheProgram(t *testing.T) {
 		}
 	}
 }
+
+func TestProcessors(t *testing.T) {
+	for limit, want := range map[int64]int{0: 16, 20 << 20: 2, 256 << 20: 4, 8 << 30: 16} {
+		if got := NewFixed(0, limit).Processors(16); got != want {
+			t.Errorf("with %d bytes: got %d, want %d", limit, got, want)
+		}
+	}
+}

@@ -2,11 +2,9 @@ package jwt
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -26,12 +24,11 @@ type settings struct {
 
 // authenticator has the hooks of the plugin.
 type authenticator struct {
-	settings    *atomic.Pointer[settings]
-	metrics     *metrics
-	turns       *fair.Slots
-	isTenant    func(mountpoint string) bool
-	memoryLimit func() int64 // bytes; 0 = none
-	dry         bool         // it contacts no provider
+	settings *atomic.Pointer[settings]
+	metrics  *metrics
+	turns    *fair.Slots
+	isTenant func(mountpoint string) bool
+	dry      bool // it contacts no provider
 }
 
 // AuthOnRegister decides about a client whose password is a token, and passes on all others.
@@ -85,7 +82,7 @@ func (a authenticator) check(ctx context.Context, text []byte, c *hook.Client, a
 	if bytes.Count(text, []byte(".")) != 2 { // an ordinary password needs no turn
 		return nil, noToken
 	}
-	work := &turn{slots: a.turns, mountpoint: c.Key.Mountpoint, memoryLimit: a.memoryLimit()}
+	work := &turn{slots: a.turns, mountpoint: c.Key.Mountpoint}
 	ctx = c.WaitContext(ctx)
 	if work.take(ctx) != nil {
 		return nil, hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: errGone.Error()}
@@ -174,23 +171,19 @@ func (a authenticator) try(ctx context.Context, work *turn, providers []*provide
 	return nil, worst
 }
 
-// turn is the right to compute for a login. The default mountpoint gets all processors, and another one half of them, but at most one
-// for each memoryPerTurn. One turn covers all steps, so that logins do not wait with their decoded tokens.
+// turn is the right to compute for a login. The default mountpoint gets all processors, and another one half of them. One turn covers all
+// steps, so that logins do not wait with their decoded tokens.
 type turn struct {
-	slots       *fair.Slots
-	mountpoint  string
-	memoryLimit int64  // bytes; 0 = none
-	release     func() // nil = it is not held
+	slots      *fair.Slots
+	mountpoint string
+	release    func() // nil = it is not held
 }
-
-// memoryPerTurn is a part of memory_limit. The claims and regular expressions of one token can take some megabytes.
-const memoryPerTurn = 128 << 20
 
 // take waits for the turn. The error is that of ctx.
 func (t *turn) take(ctx context.Context) (err error) {
 	processors := runtime.GOMAXPROCS(0)
 	if t.mountpoint != "" {
-		processors = int(max(1, min(int64(processors/2), cmp.Or(t.memoryLimit, math.MaxInt64)/memoryPerTurn)))
+		processors = max(1, processors/2)
 	}
 	t.release, err = t.slots.Take(ctx, t.mountpoint, processors)
 	return err

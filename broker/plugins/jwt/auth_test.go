@@ -295,7 +295,7 @@ func TestCheck_EndsWithTheConnection(t *testing.T) {
 
 func endsWithTheConnection(t *testing.T, mountpoint string) {
 	synctest.Test(t, func(t *testing.T) {
-		a, c := authenticator{turns: new(fair.Slots), memoryLimit: func() int64 { return 0 }}, &hook.Client{Key: mqtt.SessionKey{Mountpoint: mountpoint}}
+		a, c := authenticator{turns: new(fair.Slots)}, &hook.Client{Key: mqtt.SessionKey{Mountpoint: mountpoint}}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		for err := error(nil); err == nil; { // others have all turns

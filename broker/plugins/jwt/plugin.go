@@ -233,7 +233,7 @@ func (p *plugin) save() {
 }
 
 func (p *plugin) Hooks() hook.Plugin {
-	live := authenticator{settings: &p.settings, metrics: &p.metrics, turns: new(fair.Slots), memoryLimit: func() int64 { return p.host.MemoryLimit() },
+	live := authenticator{settings: &p.settings, metrics: &p.metrics, turns: new(fair.Slots),
 		isTenant: func(mountpoint string) bool { return p.host.Tenants().Of(mountpoint) != nil }}
 	return hook.Plugin{Hooks: live,
 		Blocks:  func(string) bool { return true }, // a signature takes up to milliseconds, and an unknown key a request
