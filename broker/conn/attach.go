@@ -150,7 +150,7 @@ func (a *attachment) reserveSession(now time.Time) {
 func (a *attachment) attachReserved(now time.Time, outage hook.Outage, err error) {
 	defer a.conn.resumeInput() // undoes the busy++ before that commit
 	if err != nil {
-		a.conn.srv.Registry.Lifecycle.Release(a.reg.Tracked)
+		a.conn.srv.Registry.Unreserve(&a.reg)
 		a.conn.srv.reportAttach(now, a, err)
 		a.conn.refuse(now, hook.Verdict{Outage: outage, Reason: err.Error()})
 		return
@@ -165,7 +165,6 @@ func (a *attachment) attach(now time.Time) {
 	if a.conn.ended { // timed out or closed meanwhile
 		a.conn.setupMu.Unlock()
 		a.conn.srv.Registry.Cancel(&a.reg)
-		a.conn.srv.Registry.Lifecycle.Release(a.reg.Tracked)
 		a.conn.srv.reportAttach(now, a, errEnded)
 		return
 	}

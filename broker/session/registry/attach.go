@@ -53,6 +53,7 @@ type Connection struct {
 	reservation uint64         // order among the connections of the client, 0 = not reserved
 	session     *session.State // the session whose record Reserve has stored,
 	record      uint32         // and the number of that record
+	room        reservedRoom
 }
 
 // busy is a connection that has lost its client and still processes packets of it. The next
@@ -156,7 +157,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	}
 	if n.reservation < c.reservation || !isNew && !n.MayHave(c.st.Principal, c.st.Owned) {
 		c.Unlock()
-		r.Lifecycle.Release(n.Tracked)
+		r.Unreserve(&n)
 		return nil, false, nil
 	}
 	c.reservation = n.reservation
@@ -212,6 +213,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	c.setPayer(Payer(n.Info))
 	c.st.Principal, c.st.Owned, c.st.Started = n.Info.Principal, n.Owns, uint32(now.Unix())
 	c.st.Grants = n.Info.Grants()
+	r.releaseRoom(&n)
 	c.Account()
 	c.confine()
 	if c.st != n.session || c.st.LastPut() != n.record { // otherwise Reserve has stored it

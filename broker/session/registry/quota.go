@@ -181,9 +181,22 @@ func (r *Registry) Overdrawn(mountpoint string) bool {
 	return all.Overdraft(mountpoint) > all.Capacity()/overdraftShare
 }
 
-// mayConnect returns an error of mayGrow if the user of a connection has no room for its persistent session, its
-// large will or its large grants. c is the client that has the identifier, locked, or nil.
-func (r *Registry) mayConnect(n *Connection, c *Client) error {
+// reservedRoom is what Reserve has charged for a connection, in bytes of the pools with these names.
+type reservedRoom struct{ sessions, wills int64 }
+
+// releaseRoom reverses reserveRoom. It may be called again.
+func (r *Registry) releaseRoom(n *Connection) {
+	if n.room != (reservedRoom{}) {
+		r.pools.sessions.Release(Payer(n.Info), n.room.sessions)
+		r.pools.wills.Release(Payer(n.Info), n.room.wills)
+		n.room = reservedRoom{}
+	}
+}
+
+// reserveRoom charges what a connection adds with its persistent session, its large will or its large grants, so that concurrent
+// logins cannot all take the same room. It returns ErrLargeWills or an error of mayGrow; the caller calls releaseRoom in any case.
+// c is the client that has the identifier, locked, or nil.
+func (r *Registry) reserveRoom(n *Connection, c *Client) error {
 	if a := r.Tenants.Of(n.Info.Key.Mountpoint); a != nil && n.Will != nil && a.WaitingWills.Load() >= maxWaitingWills {
 		return ErrRoom
 	}
@@ -204,9 +217,10 @@ func (r *Registry) mayConnect(n *Connection, c *Client) error {
 		if exists {
 			growth -= largeWillBytes(c.will)
 		}
-		if r.pools.wills.Check(Payer(n.Info), growth) != nil {
+		if r.pools.wills.Reserve(Payer(n.Info), growth) != nil {
 			return ErrLargeWills
 		}
+		n.room.wills = growth
 	}
 	if size := n.Info.Grants().Bytes(); (size > smallMessage || strict) && !(exists && size <= c.st.Grants.Bytes()) {
 		more += int64(size)
@@ -221,7 +235,16 @@ func (r *Registry) mayConnect(n *Connection, c *Client) error {
 	if more == 0 {
 		return nil
 	}
-	return r.mayGrow(Payer(n.Info), more, n.Expiry > 0 || n.Will != nil)
+	if n.Expiry > 0 || n.Will != nil {
+		if err := r.pools.sessions.CheckMargin(n.Info.Key.Mountpoint, more); err != nil {
+			return err
+		}
+	}
+	if r.pools.sessions.Reserve(Payer(n.Info), more) != nil {
+		return ErrRoom
+	}
+	n.room.sessions = more
+	return nil
 }
 
 // MayReplaceGrants returns an error, usually ErrRoom, if the client's user has no room for larger grants. It takes the lock.

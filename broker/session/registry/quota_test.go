@@ -124,6 +124,33 @@ func TestRoom_Sessions(t *testing.T) {
 	}
 }
 
+// TestRoom_ConcurrentLogins: logins that wait for their commits cannot all take the same room, and each returns it however it ends.
+func TestRoom_ConcurrentLogins(t *testing.T) {
+	r, e := newTest()
+	r.Memory = func() (int64, int64) { return 100 << 10, 0 }
+	var waiting []*Connection
+	for {
+		n := &Connection{Attachment: &fakeConn{e: e}, Info: &hook.Client{Key: mqtt.SessionKey{ClientID: fmt.Sprint(len(waiting))},
+			Principal: mqtt.Identity{Name: "u"}.Principal()}, Will: &mqtt.Will{Message: &mqtt.Message{Payload: make([]byte, 10<<10)}}}
+		if err := r.Reserve(n, &store.Batch{}); errors.Is(err, ErrRoom) {
+			break
+		}
+		waiting = append(waiting, n)
+		if len(waiting) > 10 {
+			t.Fatal("the wills exceed max_session_memory")
+		}
+	}
+	c, _, flush := r.Attach(time.Now(), *waiting[0], &store.Batch{})
+	flush()
+	r.Cancel(waiting[1])
+	for _, n := range waiting[2:] {
+		r.Unreserve(n)
+	}
+	if sessions, wills := r.pools.sessions.Used(), r.pools.wills.Used(); sessions != c.charged || wills != c.messages.wills {
+		t.Errorf("%d and %d bytes are charged, want those of one client: %d and %d", sessions, wills, c.charged, c.messages.wills)
+	}
+}
+
 // TestRoom_LongQueues: while little room is left, a long queue stops, and the short ones of the same user go on.
 func TestRoom_LongQueues(t *testing.T) {
 	r, _ := newTest()

@@ -8,15 +8,20 @@ import (
 
 // Reserve prepares Attach if the client is connected: the current connection may only be ended once the
 // store has accepted the new session record. It returns an error if the store will refuse the record, ErrRoom or
-// ledger.ErrDiskMargin. The caller commits b, and then calls Attach or Cancel. If the commit fails, nothing has changed.
-func (r *Registry) Reserve(n *Connection, b *store.Batch) error {
+// ledger.ErrDiskMargin. The caller commits b, and then calls Attach or Cancel, or Unreserve if the commit has failed.
+func (r *Registry) Reserve(n *Connection, b *store.Batch) (err error) {
+	defer func() {
+		if err != nil {
+			r.releaseRoom(n)
+		}
+	}()
 	c := r.Get(n.Info.Key)
 	if c == nil {
-		return r.mayConnect(n, nil)
+		return r.reserveRoom(n, nil)
 	}
 	c.Lock()
 	defer c.Unlock()
-	if err := r.mayConnect(n, c); err != nil {
+	if err := r.reserveRoom(n, c); err != nil {
 		return err
 	}
 	if c.dead || c.conn == nil || !n.MayHave(c.st.Principal, c.st.Owned) { // Attach decides
@@ -42,8 +47,15 @@ func (r *Registry) Reserve(n *Connection, b *store.Batch) error {
 	return nil
 }
 
-// Cancel restores the session record after a Reserve that Attach will not follow.
+// Unreserve frees what is charged for a connection that Attach will not get.
+func (r *Registry) Unreserve(n *Connection) {
+	r.releaseRoom(n)
+	r.Lifecycle.Release(n.Tracked)
+}
+
+// Cancel is Unreserve after a Reserve that was committed. It also restores the session record.
 func (r *Registry) Cancel(n *Connection) {
+	defer r.Unreserve(n)
 	c := r.Get(n.Info.Key)
 	if c == nil || n.session == nil {
 		return
