@@ -59,7 +59,8 @@ func (s *Spool) NewConsumer(config ConsumerConfig) *Consumer {
 func (c *Consumer) Spool() *Spool { return c.spool }
 
 // Lease returns the next entries that are not settled, within the limits of Spool.Read. It may block for the disk, and does not wait for
-// new entries. An error is one of the store.
+// new entries. Entries of another mountpoint than Config.Mountpoint become dead letters instead, a page for each call, so it may
+// return none although More is true. An error is one of the store, or says that there is no room for these dead letters.
 func (c *Consumer) Lease(limit, maxBytes int) ([]Entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,15 +69,47 @@ func (c *Consumer) Lease(limit, maxBytes int) ([]Entry, error) {
 		if len(page) == 0 {
 			return nil, err
 		}
-		c.cursor = page[len(page)-1].Number
-		page = slices.DeleteFunc(page, func(e Entry) bool {
+		last := page[len(page)-1].Number
+		open := slices.DeleteFunc(page, func(e Entry) bool {
 			_, settled := c.findLocked(e.Number)
 			return settled
 		})
-		if len(page) > 0 {
+		if page, err = c.spool.rejectForeign(open); err != nil {
+			return nil, err
+		}
+		c.cursor = last
+		if len(open) > 0 {
 			return page, nil
 		}
 	}
+}
+
+// rejectForeign commits the entries of other mountpoints as dead letters, and returns the rest of the page. They are from a time when
+// the spool had another Config.Mountpoint. There may be a whole backlog of them, so they displace no dead letter.
+func (s *Spool) rejectForeign(page []Entry) ([]Entry, error) {
+	const reason = "it belongs to another mountpoint"
+	own := s.mountpoint.Load()
+	foreign := func(e Entry) bool { return own != nil && s.dead != nil && e.Message.Mountpoint != *own }
+	var bytes int64
+	for _, e := range page {
+		if foreign(e) {
+			bytes += e.size() + int64(len(reason))
+		}
+	}
+	if bytes == 0 {
+		return page, nil
+	}
+	if dead := s.dead.Stats(); dead.Bytes+bytes > dead.MaxBytes {
+		return nil, fmt.Errorf("spool %s has messages of another mountpoint, and %s is too full for them: restore the mountpoint, "+
+			"raise max_bytes, or purge the dead letters", s.name, s.dead.name)
+	}
+	c := s.NewConsumer(ConsumerConfig{})
+	for _, e := range page {
+		if foreign(e) {
+			c.Reject(e, reason)
+		}
+	}
+	return slices.DeleteFunc(page, foreign), c.Commit()
 }
 
 // findLocked returns the index that an entry has in settled, or would have.

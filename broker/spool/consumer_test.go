@@ -156,7 +156,7 @@ func TestNote_KeepsOutOfTheMargin(t *testing.T) {
 
 // TestConsumer_DeadLettersKeepOutOfTheMargin: they wait in their spool, while acknowledged entries are removed.
 func TestConsumer_DeadLettersKeepOutOfTheMargin(t *testing.T) {
-	set, s := open(t, newDisk(), Config{})
+	set, s := open(t, newDisk(), Config{Mountpoint: "acme"})
 	for range 2 {
 		check(s.Append(&mqtt.Message{Mountpoint: "acme", Topic: "t", Payload: make([]byte, 1000)}))
 	}
@@ -179,7 +179,7 @@ func TestConsumer_DeadLettersKeepOutOfTheMargin(t *testing.T) {
 }
 
 func TestDeadLetters_CountTheirReasons(t *testing.T) {
-	_, s := open(t, newDisk(), Config{})
+	_, s := open(t, newDisk(), Config{Mountpoint: "acme"})
 	m, reason := &mqtt.Message{Mountpoint: "acme", Topic: "t"}, strings.Repeat("x", maxReason)
 	check(s.Append(m, m))
 	c := s.NewConsumer(ConsumerConfig{})
@@ -188,4 +188,33 @@ func TestDeadLetters_CountTheirReasons(t *testing.T) {
 	if left, dead := s.Stats().Bytes, s.DeadLetters().Stats().Bytes; left != int64(m.Size()) || dead != left+maxReason {
 		t.Errorf("the spool has %d bytes, and its dead letters %d", left, dead)
 	}
+}
+
+// TestConsumer_OtherMountpoint: whoever gets the name of a spool does not get the backlog of its earlier mountpoint, and none of it is lost.
+func TestConsumer_OtherMountpoint(t *testing.T) {
+	set, s := open(t, newDisk(), Config{})
+	fill(s, 5, 1)
+	own := message("own")
+	own.Mountpoint = "beta"
+	check(s.Append(own, message("late")))
+	c, leased := s.NewConsumer(ConsumerConfig{InOrder: true}), ""
+	lease := func(maxBytes int64) error {
+		must(set.Configure(&Config{Name: "s", Mountpoint: "beta", MaxBytes: maxBytes}))
+		for c.More() {
+			page, err := c.Lease(2, 1<<20)
+			if err != nil {
+				return err
+			}
+			leased += payloads(page)
+		}
+		return nil
+	}
+	if err := lease(s.Stats().Bytes); err == nil || !strings.Contains(err.Error(), "s.rejected is too full") {
+		t.Errorf("without room for the reasons: %v", err)
+	}
+	check(lease(1 << 20))
+	if leased != "own" || payloads(all(s)) != "own" || payloads(all(s.dead)) != "0 1 2 3 4 late" {
+		t.Errorf("leased %q; the spool has %q, and the dead letters %q", leased, payloads(all(s)), payloads(all(s.dead)))
+	}
+	exact(t, s)
 }

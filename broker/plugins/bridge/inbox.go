@@ -108,8 +108,9 @@ func (x *inbox) index() error {
 		}
 		x.mu.Unlock()
 		page, err := x.consumer.Lease(maxItems, x.r.pageBytes())
+		unfinished := len(page) == 0 && x.consumer.More()
 		x.mu.Lock()
-		if err != nil {
+		if err != nil || unfinished {
 			return err
 		}
 		more = len(page) > 0 && page[len(page)-1].Number < newest

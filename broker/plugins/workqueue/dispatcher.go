@@ -480,6 +480,7 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 			}
 			read = true
 			if len(d.fresh) == 0 {
+				a.More = d.consumer.More()
 				return a, nil
 			}
 		}
