@@ -35,6 +35,7 @@ type Local struct {
 	rate       int            // max_message_rate, 0 = unlimited
 	policy     *router.Policy // for share groups, nil = the router's
 	loggedIn   bool
+	expires    time.Time    // of its credential; zero = never
 	held       int          // bytes, see Hold
 	loginInput *ledger.Hold // nil without large input before Login
 	reserved   *reservation // nil without large input, see Reserve
@@ -200,6 +201,7 @@ func (c *Local) Login(ctx context.Context, as Credentials) error {
 	c.params = *c.m.Params()
 	if mod != nil {
 		applyRegister(mod, &reg, &c.params, p)
+		c.expires = mod.Expires
 	}
 	info.Authenticated(q.Login())
 	c.limitMessageSize(&c.params)
@@ -217,6 +219,17 @@ func (c *Local) Login(ctx context.Context, as Credentials) error {
 	c.loginInput.Close()
 	c.loggedIn = true
 	return nil
+}
+
+// checkCredential returns a refusal if a network client would have been disconnected, because its credential has expired.
+func (c *Local) checkCredential() error {
+	if !expired(c.expires) {
+		return nil
+	}
+	c.srv.Metrics.ClientCredentialExpired.Inc(1)
+	v := expiredVerdict(hook.Verdict{}, c.expires)
+	c.recordAnswer("connection", "", "disconnected", v)
+	return &Refusal{Cause: Unauthenticated, Text: v.Reason}
 }
 
 // Mountpoint returns the mountpoint of the client after Login. A plugin may have changed it.
@@ -302,6 +315,9 @@ func publishOf(m *mqtt.Message) *packet.Publish {
 // returns when the message is stored. It sets Mountpoint, Publisher and Owner of m, which the caller
 // must not change afterwards.
 func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, err error) {
+	if err := c.checkCredential(); err != nil { // the body of a request may have been slow
+		return 0, err
+	}
 	now, qos, chain := time.Now(), m.QoS, c.listener.Chain()
 	if err := checkMessage(c.cfg, c.params.MaxMessageSize, m); err != nil {
 		return 0, c.invalid("publish", m.Topic, err)
@@ -413,6 +429,9 @@ func (c *Local) MayRead(ctx context.Context, name string) (filter string, err er
 // Deliver returns a message as the client gets it after on_deliver. name was passed to MayRead, and is authorized again, because
 // permissions may have changed since.
 func (c *Local) Deliver(ctx context.Context, name string, m *mqtt.Message) (*mqtt.Message, error) {
+	if err := c.checkCredential(); err != nil {
+		return nil, err
+	}
 	if _, err := c.MayRead(ctx, name); err != nil {
 		return nil, err
 	}

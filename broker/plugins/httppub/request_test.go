@@ -1,6 +1,7 @@
 package httppub_test
 
 import (
+	"context"
 	"runtime"
 	"slices"
 	"strings"
@@ -9,8 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
@@ -81,5 +84,31 @@ func TestRequest_OtherMessagesAreNotCopied(t *testing.T) {
 		}
 		c.Publish(packet.Publish{Topic: "answer", QoS: 1, Payload: []byte("yes")})
 		waiting.Wait()
+	})
+}
+
+// shortLogins accepts each client for a second.
+type shortLogins struct{}
+
+func (shortLogins) AuthOnRegister(context.Context, *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	return hook.Accept, &hook.RegisterResult{Expires: time.Now().Add(time.Second)}
+}
+
+// TestRequest_CredentialExpires: like an MQTT client, a request gets no message after that.
+func TestRequest_CredentialExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{brokertest.Hooks("short", shortLogins{})},
+			Set: []string{"plugins.short=on", "http_pub.max_request_timeout=5"}})
+		c, _ := b.Connect(packet.Connect{ClientID: "d"})
+		c.Subscribe(0, "ask")
+		b.Set("allow_anonymous=off")
+		go func() {
+			c.Take()
+			timetest.Sleep(2 * time.Second)
+			c.Publish(packet.Publish{Topic: "answer", Payload: []byte("late")})
+		}()
+		if w := b.HTTPRequest("client_id=app&topic=ask&response_topic=answer", "x"); w.Code != 401 || !strings.Contains(w.Body.String(), "expired") {
+			t.Errorf("%d %s", w.Code, w.Body)
+		}
 	})
 }
