@@ -96,6 +96,11 @@ var revocationKinds = []revocationKind{
 	{name: "deny rule of a tenant", tenant: true, grant: byRole, revoke: commands("role deny role=r topic=secret/+/+")},
 	{name: "ban", grant: byRole, revoke: commands("ban add username=kim"), undo: "ban delete username=kim"},
 	{name: "ACL file", grant: byFile("topic secret/#"), revoke: byFile("")},
+	{name: "ACL plugin turned off", grant: byFile("topic secret/#"), revoke: func(r *revocationRig) {
+		for i := range r.size {
+			r.nodes.Node(i + 1).Set("plugins.acl=off")
+		}
+	}},
 	{name: "Mosquitto's ACL file", set: []string{"acl.format=mosquitto"}, grant: byFile("topic secret/#"), revoke: byFile("")},
 	{name: "narrower token", grant: byToken("secret/#"), revoke: byToken("public/#"), atLogin: true, keepsDeferred: true},
 	{name: "wider token", grant: byToken("secret/#"), revoke: byToken("#"), atLogin: true, stands: true},

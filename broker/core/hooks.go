@@ -86,6 +86,9 @@ func (b *Broker) buildChains(cfg *Config, list []hook.Plugin) error {
 	}
 	before := b.chain.Swap(chain)
 	b.Server.ForgetRefusals()
+	if !slices.EqualFunc(before.Plugins(), list, func(x, y hook.Plugin) bool { return x.Name == y.Name }) {
+		b.Server.PermissionsChanged(hook.Scope{Everyone: true})
+	}
 	b.Router.SetFiltered(chain.FiltersDeliveries())
 	if chain.FiltersDeliveries() && !before.FiltersDeliveries() {
 		b.Server.FilterQueues()
