@@ -50,6 +50,7 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		}
 		host.Tenants().Update(update)
 	})
+	p.host.Store(host)
 	p.rows.Set(func() []Row { return usage(host, "") })
 	return nil
 }

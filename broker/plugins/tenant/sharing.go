@@ -20,6 +20,18 @@ const sharingRemedy = "unless that is intended, remove auth_plugins: the listene
 
 const anonymousRemedy = "set allow_anonymous = off, and allow_anonymous_override = on only for the listeners that need it"
 
+// anonymousSetting returns the setting that admits anonymous clients to the mountpoint of a listener, or "".
+func anonymousSetting(cfg *conf.Result, l broker.LoginPolicy) string {
+	switch {
+	case l.Mountpoint == "":
+	case broker.Core(cfg).Access.AllowAnonymous:
+		return "allow_anonymous"
+	case l.Anonymous:
+		return "allow_anonymous_override"
+	}
+	return ""
+}
+
 // sharing describes the login sources that a listener shares with other mountpoints, or returns "".
 func sharing(l broker.LoginPolicy) string {
 	shared := slices.DeleteFunc(slices.Clone(l.AuthPlugins), func(name string) bool { return name == "users" })
@@ -82,7 +94,7 @@ func sharedCAs(all []broker.LoginPolicy) map[string]string {
 func declared(cfg *conf.Result) (list []broker.LoginPolicy) {
 	for _, d := range broker.Core(cfg).Listeners.Declared() {
 		if c := d.Client; c != nil {
-			l := broker.LoginPolicy{Listener: d.Spec.Name, Mountpoint: string(c.Mountpoint), AuthPlugins: c.AuthPlugins}
+			l := broker.LoginPolicy{Listener: d.Spec.Name, Mountpoint: string(c.Mountpoint), AuthPlugins: c.AuthPlugins, Anonymous: c.Anonymous}
 			l.CAFile, l.InheritsCA = d.Spec.IdentityCA()
 			list = append(list, l)
 		}
@@ -107,14 +119,14 @@ func (*plugin) Warnings(cfg *conf.Result) (list []conf.Problem) {
 		if text := sharing(l); text != "" {
 			warn("listener."+l.Listener+".auth_plugins", text, sharingRemedy)
 		}
-		if core := broker.Core(cfg); l.Mountpoint != "" && core.Access.AllowAnonymous && core.Compatibility != "vernemq" { // there it is common, and tenants are not
-			warn("listener."+l.Listener+".mountpoint", "allow_anonymous admits anybody to the mountpoint "+l.Mountpoint+", even if it is a tenant", anonymousRemedy)
+		if setting := anonymousSetting(cfg, l); setting != "" && broker.Core(cfg).Compatibility != "vernemq" { // there it is common, and tenants are not
+			warn("listener."+l.Listener+".mountpoint", setting+" admits anybody to the mountpoint "+l.Mountpoint+", even if it is a tenant", anonymousRemedy)
 		}
 	}
 	return list
 }
 
-// Examine implements broker.Examiner. It reports who else can log in on the listeners of tenants.
+// Examine implements broker.Examiner. It reports who else can log in on the listeners of tenants, and too little memory for them.
 func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.Finding) {
 	host, listeners := p.host.Load(), declared(cfg)
 	if host != nil {
@@ -134,9 +146,25 @@ func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.F
 		if text := cas[l.Listener]; text != "" {
 			warn(text, caRemedy)
 		}
-		if host != nil && (l.Anonymous || broker.Core(cfg).Access.AllowAnonymous) {
-			warn("anonymous clients can log in to the tenant "+l.Mountpoint, anonymousRemedy)
+		if setting := anonymousSetting(cfg, l); setting != "" && host != nil { // otherwise Warnings has it
+			warn(setting+" admits anybody to the tenant "+l.Mountpoint, anonymousRemedy)
 		}
 	}
-	return list
+	return append(list, examineMemory(host)...)
+}
+
+// examineMemory reports a memory_limit that leaves no room for the minimum amounts that every tenant gets. host may be nil.
+func examineMemory(host *broker.Host) []diagnose.Finding {
+	if host == nil || len(host.Tenants().All()) == 0 {
+		return nil
+	}
+	least := int64(256 << 20)
+	if host.Ledger().ReplicatedMemory() != nil { // a cluster
+		least *= 2
+	}
+	if limit := host.MemoryLimit(); limit == 0 || limit >= least {
+		return nil
+	}
+	return []diagnose.Finding{{Check: "tenants", What: "memory_limit", State: diagnose.Warning,
+		Text: "one tenant can use up this memory, and the others are then refused too", Remedy: fmt.Sprintf("raise memory_limit to %dMB or more", least>>20)}}
 }

@@ -144,3 +144,22 @@ func TestTenant_DeleteWithProvider(t *testing.T) {
 	r.Says("tenant delete mountpoint=acme --release", "jwt.a; remove them first")
 	r.Says("tenant show", "acme")
 }
+
+// TestTenant_TooLittleMemory: doctor reports a memory_limit that the minimum amounts of one tenant can fill.
+func TestTenant_TooLittleMemory(t *testing.T) {
+	r := e2etest.ServeWithACL(t, "topic #\n", "memory_limit=255MB")
+	r.Says("tenant add mountpoint=acme", "Done")
+	r.Says("doctor", "raise memory_limit to 256MB")
+}
+
+// TestTenant_AnonymousClients: doctor reports each way to admit them, also for a listener that a command has started.
+func TestTenant_AnonymousClients(t *testing.T) {
+	r := e2etest.ServeWithACL(t, "topic #\n", "listener.tcp.beta=127.0.0.1:0", "listener.tcp.beta.mountpoint=beta",
+		"listener.tcp.beta.allow_anonymous_override=on")
+	r.Command("listener", "start", "address=127.0.0.2", "port=0", "--mountpoint=acme")
+	r.Says("tenant add mountpoint=acme", "Done")
+	r.Says("tenant add mountpoint=beta", "Done")
+	r.Says("doctor", "allow_anonymous admits anybody to the tenant acme")
+	r.Command("set", "allow_anonymous=off")
+	r.Says("doctor", "allow_anonymous_override admits anybody to the tenant beta")
+}
