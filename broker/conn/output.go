@@ -149,7 +149,10 @@ func (c *Conn) Flush(now time.Time) (after func()) {
 }
 
 // flush is Flush without on_deliver.
-func (c *Conn) flush(now time.Time) (after func()) {
+func (c *Conn) flush(now time.Time) (after func()) { return c.flushWithin(now, checksAnywhere) }
+
+// flushWithin is flush with the length of its checkSlice.
+func (c *Conn) flushWithin(now time.Time, checks time.Duration) (after func()) {
 	if c.ended {
 		return c.tryClose(now, false)
 	}
@@ -160,12 +163,16 @@ func (c *Conn) flush(now time.Time) (after func()) {
 	for !c.ended {
 		if c.accepted() {
 			c.lendBuffer()
+			c.buf.checks.length, c.buf.checks.last = checks, 0
 			assigns = c.m.Flow(now, &c.buf.own) || assigns
 			c.flowFeeds(now)
 		}
 		if !c.write(now) {
 			break
 		}
+	}
+	if c.buf != nil {
+		c.buf.checks = checkSlice{}
 	}
 	c.m.Taken(0)
 	if c.m.Paused() {

@@ -270,7 +270,13 @@ func (c *Conn) SyncFilter(cl *registry.Client) {
 // deliveryFilter implements session.Filter.
 type deliveryFilter Conn
 
-func (f *deliveryFilter) MayReceive(topic string) bool { return f.info.MayReceive(topic) }
+// MayReceive is the first question about each message, so it also ends the checkSlice.
+func (f *deliveryFilter) MayReceive(topic string) bool {
+	if f.buf != nil && f.buf.checks.over() {
+		(*Conn)(f).yield()
+	}
+	return f.info.MayReceive(topic)
+}
 
 func (f *deliveryFilter) MaySubscribe(topic string) bool {
 	t := hook.Topic{Filter: topic, Subscription: mqtt.Subscription{Filter: topic}}

@@ -96,6 +96,7 @@ type Server struct {
 	largeConnects    fair.Slots
 	serviceCalls     fair.Slots
 	loads            loadSlots
+	checks           tenancy.Queue     // replaces tenancy.Account.Checks outside tenants
 	retainedReaders  tenancy.Semaphore // replaces tenancy.Account.Processors outside tenants, see sendRetainedPage
 	ledger           *ledger.Ledger
 	connections      *ledger.Pool // by mountpoint, except the default one
@@ -197,6 +198,8 @@ func (s *Server) count(d *Listener, n int64) {
 type buffer struct {
 	out *session.Output // empty; lent to the machine
 	own store.Batch     // lazy completions, and identifiers to assign
+
+	checks checkSlice
 }
 
 var buffers = sync.Pool{New: func() any { return &buffer{out: session.NewOutput(4096)} }}

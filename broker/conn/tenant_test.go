@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -64,6 +65,54 @@ func TestTenant_CostlyRulesYield(t *testing.T) {
 		}
 		c.Subscribe(0, slices.Repeat([]string{"t"}, 100)...)
 	})
+}
+
+// deliveryRules is a plugin with hook.Plugin.MayReceive.
+type deliveryRules struct {
+	broker.Plugin
+	permits func(topic string) bool
+}
+
+func (p deliveryRules) Hooks() hook.Plugin {
+	return hook.Plugin{MayReceive: func(_ *hook.Client, topic string) bool { return p.permits(topic) }}
+}
+
+// TestTenant_CostlyDeliveryChecksYield: the flush after an acknowledgement ends before a queue of refused messages does. It runs in real
+// time, because simulated time stands still while a goroutine waits for the client's lock.
+func TestTenant_CostlyDeliveryChecksYield(t *testing.T) {
+	const messages = 50
+	var costly atomic.Bool
+	var checks atomic.Int32
+	answered := make(chan struct{})
+	resume := sync.OnceFunc(func() { close(answered) })
+	defer resume()
+	permits := func(topic string) bool {
+		if !costly.Load() {
+			return true
+		}
+		for began := time.Now(); time.Since(began) < time.Millisecond; {
+			runtime.Gosched()
+		}
+		if checks.Add(1) == messages {
+			<-answered
+		}
+		return topic == "last"
+	}
+	b := withTenant(t, brokertest.Options{Plugins: []broker.Plugin{deliveryRules{brokertest.Hooks("costly", nil), permits}}, Set: []string{"plugins.costly=on"}})
+	c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true, ReceiveMaximum: 1})
+	c.Subscribe(1, "+")
+	publisher, _ := b.Connect(packet.Connect{ClientID: "p", CleanStart: true})
+	for _, name := range append(slices.Repeat([]string{"t"}, 1+messages), "last") {
+		publisher.Publish(packet.Publish{Topic: name, QoS: 1})
+	}
+	first := brokertest.Next[*packet.Publish](c)
+	costly.Store(true)
+	c.Send(&packet.Pingreq{}, &packet.Puback{Ack: packet.Ack{PacketID: first.PacketID}}) // one write, so one flush
+	brokertest.Next[*packet.Pingresp](c)
+	resume()
+	if got := c.Take(); got.Topic != "last" {
+		t.Errorf("got %s", got.Topic)
+	}
 }
 
 // withTenant starts a broker whose clients belong to the tenant acme.

@@ -209,7 +209,7 @@ func (m *Machine) NextDeadline() time.Time {
 	if m.extra != nil && !m.extra.nextRetry.IsZero() {
 		add(m.extra.nextRetry)
 	}
-	if m.Paused() {
+	if m.hasTimedPause() {
 		add(m.opened.Add(m.extra.rate.pausedUntil))
 	}
 	return d
@@ -254,7 +254,7 @@ func (m *Machine) Deadline(now time.Time) error {
 	if m.params.Lifetime > 0 && now.Sub(m.opened) >= m.params.Lifetime {
 		return mqtt.Errorf("session: lifetime", mqtt.AdministrativeAction, "max_connection_lifetime of %s has elapsed", m.params.Lifetime)
 	}
-	if m.Paused() && m.Since(now) >= m.extra.rate.pausedUntil {
+	if m.hasTimedPause() && m.Since(now) >= m.extra.rate.pausedUntil {
 		m.endPause(now)
 	}
 	if x := m.extra; x != nil && !x.nextRetry.IsZero() && !now.Before(x.nextRetry) {

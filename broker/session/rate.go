@@ -13,6 +13,7 @@ type deliveryRate struct {
 	paidUntil   time.Duration // when the messages sent so far would have left at exactly that rate
 	pausedUntil time.Duration // 0 = messages may be sent; reset by Machine.Deadline
 	forDrops    bool          // the pause is for LimitBatches
+	yielded     bool          // see Machine.SetYielded
 }
 
 const (
@@ -22,8 +23,18 @@ const (
 	minRatePause = 10 * time.Millisecond
 )
 
-// Paused reports whether messages must wait because of Params.DeliveryRate or LimitBatches. NextDeadline then includes the end of the pause.
-func (m *Machine) Paused() bool { return m.extra != nil && m.extra.rate.pausedUntil != 0 }
+// Paused reports whether messages must wait because of Params.DeliveryRate, LimitBatches or SetYielded. NextDeadline includes the end
+// of the first two.
+func (m *Machine) Paused() bool {
+	return m.extra != nil && (m.extra.rate.pausedUntil != 0 || m.extra.rate.yielded)
+}
+
+// hasTimedPause reports whether Deadline must end a pause.
+func (m *Machine) hasTimedPause() bool { return m.extra != nil && m.extra.rate.pausedUntil != 0 }
+
+// SetYielded pauses delivery, or ends that pause. A Filter may call it to end a Flow that takes too long: the message that it is
+// asked about is still sent or dropped.
+func (m *Machine) SetYielded(on bool) { m.ensureExtra().rate.yielded = on }
 
 // countForRate counts a message that is sent.
 func (m *Machine) countForRate(now time.Time) {

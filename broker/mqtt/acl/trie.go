@@ -128,11 +128,9 @@ func (q *Query) coverLabel(label, topic string) (read int, ok bool) {
 			}
 			read += len(text)
 		default:
-			from := read
-			for read < len(topic) && topic[read] != '/' {
-				read++
-			}
-			if level := topic[from:read]; c == tokenPlus && level == "#" || c >= tokenLevel && !q.ID.is(c, level) {
+			level, _, _ := strings.Cut(topic[read:], "/")
+			read += len(level)
+			if c == tokenPlus && level == "#" || c >= tokenLevel && !q.ID.is(c, level) {
 				return read, false
 			}
 		}

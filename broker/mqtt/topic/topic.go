@@ -107,16 +107,20 @@ func Match(filter, name string) bool {
 	if name != "" && name[0] == '$' && filter != "" && (filter[0] == '+' || filter[0] == '#') {
 		return false
 	}
-	fl, nl := strings.Split(filter, "/"), strings.Split(name, "/")
-	for i, f := range fl {
-		if f == "#" {
-			return true // also the parent level itself: a/# matches a
+	for moreFilter, moreName := true, true; ; {
+		var want, level string
+		want, filter, moreFilter = strings.Cut(filter, "/")
+		if want == "#" || !moreName {
+			return want == "#" // also the parent level itself: a/# matches a
 		}
-		if i >= len(nl) || (f != "+" && f != nl[i]) {
+		level, name, moreName = strings.Cut(name, "/")
+		if want != "+" && want != level {
 			return false
 		}
+		if !moreFilter {
+			return !moreName
+		}
 	}
-	return len(fl) == len(nl)
 }
 
 // Overlap reports whether a topic name exists that matches both valid filters. A topic name is a

@@ -117,3 +117,10 @@ func TestValidateName_EachByte(t *testing.T) {
 		}
 	}
 }
+
+// TestMatch_DoesNotAllocate: sessions compare each queued message with many filters.
+func TestMatch_DoesNotAllocate(t *testing.T) {
+	if n := testing.AllocsPerRun(10, func() { Match("a/+/c/#", "a/b/c/d") }); n != 0 {
+		t.Errorf("%v allocations", n)
+	}
+}

@@ -97,8 +97,10 @@ func (r commands) disconnectBatch(ctx context.Context, c *admin.Call) (admin.Res
 	mountpoint, only := c.Flag("mountpoint")
 	var ids []mqtt.SessionKey
 	r.reg.Each(func(x *Client) bool {
-		if i, ok := x.Info(false); ok && i.Online && (!only || x.key.Mountpoint == mountpoint) &&
-			pattern.Matches(ctx, x.key.ClientID) {
+		if only && x.key.Mountpoint != mountpoint { // without waiting for its lock
+			return true
+		}
+		if i, ok := x.Info(false); ok && i.Online && pattern.Matches(ctx, x.key.ClientID) {
 			ids = append(ids, x.key)
 		}
 		return len(ids) < count

@@ -65,6 +65,8 @@ type resource struct {
 	restart  bool // the data is stored, so the other tenant is tried after a restart too
 	outside  bool // a flood that is repeated by a user of the default mountpoint
 	noTenant bool // this is that repetition
+	// patience limits one round of the other tenant's requests; 0 = only their own timeouts, for a machine that may be busy.
+	patience time.Duration
 }
 
 var resources = []resource{
@@ -887,6 +889,28 @@ var floods = []resource{
 		returning.Wait()
 		return timetest.Until(time.Minute, func() bool { return x.counted("tenant_messages_dropped") >= clients*messages })
 	}},
+	{name: "costly checks of queued messages", exhaust: func(x *tenant) bool {
+		const messages = 100_000
+		deep, ended := strings.Repeat("+/", 127), []string{"first"}
+		for i := range 12 { // more than a session remembers, so each message is compared with all its filters
+			ended = append(ended, fmt.Sprintf("%0500d", i))
+		}
+		ended = append(ended, deep+"m")
+		c, err := x.connect(packet.Connect{ReceiveMaximum: 1, MaximumPacketSize: 100})
+		x.check(cmp.Or(err, c.subscribe(ended...)))
+		for i := range 127 {
+			x.check(c.subscribe(fmt.Sprint(deep, i)))
+		}
+		publisher := x.client()
+		x.check(publisher.publish("first", nil, false))
+		first, err := c.Receive()
+		x.check(err)
+		publisher.retainAll(messages, func(int) (string, []byte) { return strings.Repeat("/", 127) + "m", nil })
+		x.check(c.Send(&packet.Unsubscribe{PacketID: 1, Filters: ended}, client.Answer(first)))
+		return timetest.Until(time.Minute, func() bool { return x.counted("tenant_messages_dropped") >= messages })
+	}, use: func(x *tenant) error {
+		return x.do("session/disconnect/batch", "count", "1", "--filter-client-ids", "^nobody$")
+	}},
 	{name: "receivers", exhaust: func(x *tenant) bool {
 		c, err := x.connect(packet.Connect{SessionExpiry: 3600})
 		x.check(err)
@@ -1150,6 +1174,7 @@ var floods = []resource{
 
 func TestAcceptance_ResourceFloods(t *testing.T) {
 	for _, r := range floods {
+		r.patience = 10 * time.Second
 		t.Run(r.name, func(t *testing.T) { r.run(t, 256<<20) })
 		if r.outside {
 			r.noTenant = true
@@ -1204,11 +1229,20 @@ func (r resource) run(t *testing.T, minFree int64) {
 	}
 	d := e2etest.StartProcess(t, dir, set...)
 	acme, beta := newGreedy(t, d, "acme"), newTenant(t, d, "beta")
+	var longest time.Duration
+	defer func() {
+		t.Logf("longest round of the other tenant: %v", longest.Round(time.Millisecond))
+		if r.patience > 0 && longest > r.patience {
+			t.Errorf("the other tenant has waited for more than %v", r.patience)
+		}
+	}()
 	serve := func() {
+		began := time.Now()
 		err := beta.work()
 		if err == nil && r.use != nil {
 			err = r.use(beta)
 		}
+		longest = max(longest, time.Since(began))
 		if err != nil {
 			t.Errorf("the other tenant: %v", err)
 		}
