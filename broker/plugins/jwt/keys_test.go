@@ -241,3 +241,14 @@ func TestParseJWKS_TooManyKeys(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// TestSavedKeys_URLsDifferInTheQuery: after a restart during an outage, a provider must not get the keys of another tenant's.
+func TestSavedKeys_URLsDifferInTheQuery(t *testing.T) {
+	acme, beta := source{url: "https://id.example/keys?tenant=acme"}, source{url: "https://id.example/keys?tenant=beta"}
+	p := &plugin{loaders: map[string]*loader{"acme": {source: acme}, "beta": {source: beta}}}
+	p.rememberLocked(beta, &keySet{text: []byte("of beta")})
+	p.rememberLocked(acme, &keySet{text: []byte("of acme")})
+	if got := string(p.saved[beta.id()]); got != "of beta" {
+		t.Errorf("got the keys %s", got)
+	}
+}

@@ -27,7 +27,7 @@ type plugin struct {
 
 	mu      sync.Mutex         // guards loaders, their results, and saved
 	loaders map[string]*loader // by name of the provider; nil while the plugin is off
-	saved   map[string][]byte  // the last key set from each source.String
+	saved   map[string][]byte  // the last key set from each source.id
 
 	saving sync.Mutex // held while saved is stored; taken before mu
 }
@@ -151,7 +151,7 @@ func (p *plugin) countKeysLocked() {
 
 func (p *plugin) startLoaderLocked(ctx context.Context, name string, s source) *loader {
 	l := &loader{source: s, cache: newKeyCache(s.load, s.refresh)}
-	l.cache.saved, _ = parseJWKS(p.saved[s.String()]) // nil if there is none
+	l.cache.saved, _ = parseJWKS(p.saved[s.id()]) // nil if there is none
 	l.cache.loaded = func(before, after *keySet, err error) {
 		changed := after != nil && (before == nil || !bytes.Equal(before.text, after.text))
 		tenant := p.tenantOf(name)
@@ -209,16 +209,16 @@ func (p *plugin) report(name, tenant string, l *loader, changed bool, err error)
 
 // rememberLocked notes the keys from a URL, drops those of providers that are gone, and reports whether that is a change.
 func (p *plugin) rememberLocked(s source, set *keySet) bool {
-	if s.file != "" || bytes.Equal(p.saved[s.String()], set.text) {
+	if s.file != "" || bytes.Equal(p.saved[s.id()], set.text) {
 		return false
 	}
 	kept := map[string][]byte{}
 	for _, l := range p.loaders {
-		if text := p.saved[l.source.String()]; text != nil {
-			kept[l.source.String()] = text
+		if text := p.saved[l.source.id()]; text != nil {
+			kept[l.source.id()] = text
 		}
 	}
-	kept[s.String()], p.saved = set.text, kept
+	kept[s.id()], p.saved = set.text, kept
 	return true
 }
 

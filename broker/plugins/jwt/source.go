@@ -2,6 +2,8 @@ package jwt
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,6 +37,12 @@ func (p *Provider) source() source {
 
 // String returns the location, without secrets.
 func (s source) String() string { return value.HideURLSecrets(s.issuer+s.url) + s.file }
+
+// id returns the name under which its keys are stored. Unlike String it differs for all URLs, and it shows no secret either.
+func (s source) id() string {
+	sum := sha256.Sum256([]byte(s.issuer + "\x00" + s.url))
+	return hex.EncodeToString(sum[:])
+}
 
 // checkFiles reads the local files. An error is a *value.SettingError.
 func (s source) checkFiles(name string) error {
