@@ -66,7 +66,7 @@ func (h *Host) SetService(name string, s Service) error {
 // A plugin that needs several batches in flight uses a spool.Consumer in Service.Run instead.
 func (h *Host) Consume(config spool.Config, handle spool.Handler) error {
 	return h.SetService(config.Name, Service{Spools: []spool.Config{config}, Run: func(ctx context.Context, n *Node) {
-		c := n.Spool(config.Name).NewConsumer(spool.ConsumerConfig{OnFailure: func(err error, first bool) {
+		c := n.Spool(config.Name).NewConsumer(spool.ConsumerConfig{Mountpoint: config.Mountpoint, OnFailure: func(err error, first bool) {
 			if first {
 				h.Log.Warn("the messages of a spool cannot be delivered; they are kept and retried", "spool", config.Name, "node", n.Name(), "err", err)
 			}

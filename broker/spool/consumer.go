@@ -15,6 +15,10 @@ import (
 
 // ConsumerConfig describes a Consumer. The zero value is valid.
 type ConsumerConfig struct {
+	// Mountpoint is the only one whose messages Lease returns. It must be Config.Mountpoint, as the caller has configured it: an old
+	// consumer may still run when the spool has got another one. AnyMountpoint is for a caller that checks each message itself.
+	Mountpoint    string
+	AnyMountpoint bool
 	// InOrder keeps a settled entry in the spool until all earlier ones are settled, so dead letters keep their order.
 	InOrder bool
 	// MaxPause limits the pause of Retry, which doubles from 100 ms; 0 = 5 s.
@@ -59,8 +63,8 @@ func (s *Spool) NewConsumer(config ConsumerConfig) *Consumer {
 func (c *Consumer) Spool() *Spool { return c.spool }
 
 // Lease returns the next entries that are not settled, within the limits of Spool.Read. It may block for the disk, and does not wait for
-// new entries. Entries of another mountpoint than Config.Mountpoint become dead letters instead, a page for each call, so it may
-// return none although More is true. An error is one of the store, or says that there is no room for these dead letters.
+// new entries. Entries of another mountpoint become dead letters instead, a page for each call, so it may return none although More is
+// true. An error is one of the store, or says that there is no room for these, or that the spool has another mountpoint now.
 func (c *Consumer) Lease(limit, maxBytes int) ([]Entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +78,7 @@ func (c *Consumer) Lease(limit, maxBytes int) ([]Entry, error) {
 			_, settled := c.findLocked(e.Number)
 			return settled
 		})
-		if page, err = c.spool.rejectForeign(open); err != nil {
+		if page, err = c.rejectForeign(open); err != nil {
 			return nil, err
 		}
 		c.cursor = last
@@ -86,10 +90,10 @@ func (c *Consumer) Lease(limit, maxBytes int) ([]Entry, error) {
 
 // rejectForeign commits the entries of other mountpoints as dead letters, and returns the rest of the page. They are from a time when
 // the spool had another Config.Mountpoint. There may be a whole backlog of them, so they displace no dead letter.
-func (s *Spool) rejectForeign(page []Entry) ([]Entry, error) {
+func (c *Consumer) rejectForeign(page []Entry) ([]Entry, error) {
 	const reason = "it belongs to another mountpoint"
-	own := s.mountpoint.Load()
-	foreign := func(e Entry) bool { return own != nil && s.dead != nil && e.Message.Mountpoint != *own }
+	s := c.spool
+	foreign := func(e Entry) bool { return !c.config.AnyMountpoint && e.Message.Mountpoint != c.config.Mountpoint }
 	var bytes int64
 	for _, e := range page {
 		if foreign(e) {
@@ -99,17 +103,20 @@ func (s *Spool) rejectForeign(page []Entry) ([]Entry, error) {
 	if bytes == 0 {
 		return page, nil
 	}
+	if now := s.mountpoint.Load(); now == nil || *now != c.config.Mountpoint || s.dead == nil { // they are for the next consumer
+		return nil, fmt.Errorf("spool %s is not configured for the mountpoint %q", s.name, c.config.Mountpoint)
+	}
 	if dead := s.dead.Stats(); dead.Bytes+bytes > dead.MaxBytes {
 		return nil, fmt.Errorf("spool %s has messages of another mountpoint, and %s is too full for them: restore the mountpoint, "+
 			"raise max_bytes, or purge the dead letters", s.name, s.dead.name)
 	}
-	c := s.NewConsumer(ConsumerConfig{})
+	apart := s.NewConsumer(ConsumerConfig{}) // they do not wait for earlier entries of c
 	for _, e := range page {
 		if foreign(e) {
-			c.Reject(e, reason)
+			apart.Reject(e, reason)
 		}
 	}
-	return slices.DeleteFunc(page, foreign), c.Commit()
+	return slices.DeleteFunc(page, foreign), apart.Commit()
 }
 
 // findLocked returns the index that an entry has in settled, or would have.

@@ -163,7 +163,7 @@ func TestConsumer_DeadLettersKeepOutOfTheMargin(t *testing.T) {
 	free := int64(1100)
 	set.ledger.IsTenant = func(string) bool { return true }
 	set.ledger.ShortDisk = func() (int64, int64) { return free, 1000 }
-	c := s.NewConsumer(ConsumerConfig{})
+	c := s.NewConsumer(ConsumerConfig{Mountpoint: "acme"})
 	list := must(c.Lease(2, 1<<20))
 	c.Reject(list[0], "bad")
 	c.Ack(list[1])
@@ -182,7 +182,7 @@ func TestDeadLetters_CountTheirReasons(t *testing.T) {
 	_, s := open(t, newDisk(), Config{Mountpoint: "acme"})
 	m, reason := &mqtt.Message{Mountpoint: "acme", Topic: "t"}, strings.Repeat("x", maxReason)
 	check(s.Append(m, m))
-	c := s.NewConsumer(ConsumerConfig{})
+	c := s.NewConsumer(ConsumerConfig{Mountpoint: "acme"})
 	c.Reject(must(c.Lease(1, 1))[0], reason)
 	check(c.Commit())
 	if left, dead := s.Stats().Bytes, s.DeadLetters().Stats().Bytes; left != int64(m.Size()) || dead != left+maxReason {
@@ -197,7 +197,7 @@ func TestConsumer_OtherMountpoint(t *testing.T) {
 	own := message("own")
 	own.Mountpoint = "beta"
 	check(s.Append(own, message("late")))
-	c, leased := s.NewConsumer(ConsumerConfig{InOrder: true}), ""
+	c, leased := s.NewConsumer(ConsumerConfig{Mountpoint: "beta", InOrder: true}), ""
 	lease := func(maxBytes int64) error {
 		must(set.Configure(&Config{Name: "s", Mountpoint: "beta", MaxBytes: maxBytes}))
 		for c.More() {
@@ -211,6 +211,9 @@ func TestConsumer_OtherMountpoint(t *testing.T) {
 	}
 	if err := lease(s.Stats().Bytes); err == nil || !strings.Contains(err.Error(), "s.rejected is too full") {
 		t.Errorf("without room for the reasons: %v", err)
+	}
+	if page, err := s.NewConsumer(ConsumerConfig{}).Lease(10, 1<<20); err == nil {
+		t.Errorf("a consumer for the earlier mountpoint has got %q", payloads(page))
 	}
 	check(lease(1 << 20))
 	if leased != "own" || payloads(all(s)) != "own" || payloads(all(s.dead)) != "0 1 2 3 4 late" {

@@ -31,8 +31,7 @@ type Config struct {
 	// MaxEntries, unless it is 0, makes the spool drop new messages while it has that many, without refusing their
 	// publishers. Append and Set.Import return ErrFull then.
 	MaxEntries int64
-	// The spool gets each message of Mountpoint that is published on its node and matches any of Filters, once. Its Consumer gets
-	// no message of another mountpoint, however that came into the spool.
+	// The spool gets each message of Mountpoint that is published on its node and matches any of Filters, once.
 	Mountpoint string
 	Filters    []string
 	// Accept, if set, selects among those messages. It is called concurrently while they are routed, perhaps twice

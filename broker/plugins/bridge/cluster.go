@@ -219,7 +219,7 @@ func (r *runner) handOver(ctx context.Context, active string) {
 	if active == "" {
 		return
 	}
-	sources := newSources(r.spoolsOf(r.node), spool.ConsumerConfig{MaxPause: pollInterval / 2, OnFailure: func(err error, first bool) {
+	sources := newSources(r.spoolsOf(r.node), spool.ConsumerConfig{Mountpoint: r.spec.mountpoint(), MaxPause: pollInterval / 2, OnFailure: func(err error, first bool) {
 		if first {
 			r.history.errors.Add(1)
 			r.set.log.Warn("bridge cannot hand its messages over to the active node; they stay queued", "bridge", r.spec.Name, "active", active, "err", err)

@@ -40,7 +40,7 @@ type unreadTopic struct {
 
 func newInbox(r *runner) *inbox {
 	s := r.node.Spool(r.service() + incomingSuffix)
-	c := s.NewConsumer(spool.ConsumerConfig{MaxPause: time.Second, OnFailure: func(err error, first bool) {
+	c := s.NewConsumer(spool.ConsumerConfig{Mountpoint: r.spec.mountpoint(), MaxPause: time.Second, OnFailure: func(err error, first bool) {
 		if first {
 			r.set.log.Warn("bridge is waiting for the store", "bridge", r.spec.Name, "task", "publishing the incoming messages that are set aside", "err", err)
 		}

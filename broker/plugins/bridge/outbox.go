@@ -89,7 +89,7 @@ const (
 
 func newOutbox(b *bridge, store stateStore, spools []*spool.Spool) *outbox {
 	return &outbox{b: b, limit: b.pageBytes(),
-		sources: newSources(spools, spool.ConsumerConfig{}), journal: journal{store: store, key: b.journalKey()}}
+		sources: newSources(spools, spool.ConsumerConfig{Mountpoint: b.spec.mountpoint()}), journal: journal{store: store, key: b.journalKey()}}
 }
 
 // load reads the journal and the held topics.

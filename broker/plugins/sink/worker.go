@@ -73,7 +73,8 @@ type worker struct {
 
 func (s *sink) newWorker(node string, from *spool.Spool) *worker {
 	t, _ := s.driver.New(s.config) // driverFor has checked the settings
-	backlog := from.NewConsumer(spool.ConsumerConfig{InOrder: true, OnFailure: func(err error, _ bool) { s.status.Set(node, "down", err.Error()) }})
+	backlog := from.NewConsumer(spool.ConsumerConfig{Mountpoint: s.config.Mountpoint, InOrder: true,
+		OnFailure: func(err error, _ bool) { s.status.Set(node, "down", err.Error()) }})
 	return &worker{sink: s, node: node, backlog: backlog, target: t}
 }
 

@@ -48,7 +48,7 @@ type member struct {
 
 // run works until ctx ends.
 func (m *member) run(ctx context.Context) {
-	m.retried = m.node.Spool(m.source.spoolName()).NewConsumer(spool.ConsumerConfig{})
+	m.retried = m.node.Spool(m.source.spoolName()).NewConsumer(spool.ConsumerConfig{Mountpoint: m.source.settings.Mountpoint})
 	m.status.Set(m.node.Name(), "starting", "")
 	defer m.status.Set(m.node.Name(), "", "")
 	var retrying sync.WaitGroup

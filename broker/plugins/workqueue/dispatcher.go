@@ -98,7 +98,7 @@ func (d *dispatcher) run(ctx context.Context, s *spool.Spool) {
 	d.mu.Lock()
 	d.spool = s
 	if d.consumer == nil {
-		d.consumer = s.NewConsumer(spool.ConsumerConfig{MaxPause: retryPause, OnFailure: func(err error, first bool) {
+		d.consumer = s.NewConsumer(spool.ConsumerConfig{AnyMountpoint: true, MaxPause: retryPause, OnFailure: func(err error, first bool) {
 			if first {
 				d.queue.log.Warn("a work queue cannot remove finished jobs; it gives out no more until it can", "queue", d.queue.name, "node", d.node, "err", err)
 			}
@@ -480,7 +480,6 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 			}
 			read = true
 			if len(d.fresh) == 0 {
-				a.More = d.consumer.More()
 				return a, nil
 			}
 		}
