@@ -221,15 +221,21 @@ func (c *Local) Login(ctx context.Context, as Credentials) error {
 	return nil
 }
 
-// checkCredential returns a refusal if a network client would have been disconnected, because its credential has expired.
-func (c *Local) checkCredential() error {
-	if !expired(c.expires) {
+// checkLogin returns a refusal if a network client would have been disconnected since Login: its credential has expired, or a plugin
+// no longer admits it.
+func (c *Local) checkLogin() error {
+	v := c.srv.admits(c.listener, c.info)
+	switch {
+	case expired(c.expires):
+		c.srv.Metrics.ClientCredentialExpired.Inc(1)
+		v = expiredVerdict(hook.Verdict{}, c.expires)
+	case v.Decision == hook.OK:
 		return nil
+	case v.Outage != 0:
+		return c.refuseLogin(v)
 	}
-	c.srv.Metrics.ClientCredentialExpired.Inc(1)
-	v := expiredVerdict(hook.Verdict{}, c.expires)
 	c.recordAnswer("connection", "", "disconnected", v)
-	return &Refusal{Cause: Unauthenticated, Text: v.Reason}
+	return &Refusal{Cause: Unauthenticated, Text: "the client's login has expired or was revoked"}
 }
 
 // Mountpoint returns the mountpoint of the client after Login. A plugin may have changed it.
@@ -315,7 +321,7 @@ func publishOf(m *mqtt.Message) *packet.Publish {
 // returns when the message is stored. It sets Mountpoint, Publisher and Owner of m, which the caller
 // must not change afterwards.
 func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, err error) {
-	if err := c.checkCredential(); err != nil { // the body of a request may have been slow
+	if err := c.checkLogin(); err != nil { // the body of a request may have been slow
 		return 0, err
 	}
 	now, qos, chain := time.Now(), m.QoS, c.listener.Chain()
@@ -429,13 +435,13 @@ func (c *Local) MayRead(ctx context.Context, name string) (filter string, err er
 // Deliver returns a message as the client gets it after on_deliver. name was passed to MayRead, and is authorized again, because
 // permissions may have changed since.
 func (c *Local) Deliver(ctx context.Context, name string, m *mqtt.Message) (*mqtt.Message, error) {
-	if err := c.checkCredential(); err != nil {
+	if err := c.checkLogin(); err != nil {
 		return nil, err
 	}
 	if _, err := c.MayRead(ctx, name); err != nil {
 		return nil, err
 	}
-	if chain := c.srv.Chain(); c.srv.admits(c.listener, c.info).Decision == hook.OK && chain.MayReceive(c.info, m.Topic) {
+	if chain := c.srv.Chain(); chain.MayReceive(c.info, m.Topic) {
 		v, changed := c.srv.MayDeliver(ctx, chain, &hook.Deliver{Client: c.info, Message: m, QoS: m.QoS, Record: c.recorder(m.Topic)})
 		if v.Decision != hook.Deny {
 			return cmp.Or(changed, m), nil

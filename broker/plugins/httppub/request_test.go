@@ -2,10 +2,13 @@ package httppub_test
 
 import (
 	"context"
+	"io"
+	"net/http/httptest"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -111,4 +114,35 @@ func TestRequest_CredentialExpires(t *testing.T) {
 			t.Errorf("%d %s", w.Code, w.Body)
 		}
 	})
+}
+
+// revocable is a plugin that admits all clients until something reads from it.
+type revocable struct {
+	broker.Plugin
+	revoked atomic.Bool
+}
+
+func (p *revocable) Read([]byte) (int, error) {
+	p.revoked.Store(true)
+	return 0, io.EOF
+}
+
+func (p *revocable) Hooks() hook.Plugin {
+	return hook.Plugin{Admit: func(*hook.Client) hook.Verdict {
+		if p.revoked.Load() {
+			return hook.Verdict{Decision: hook.Deny, Code: mqtt.Banned}
+		}
+		return hook.Accept
+	}}
+}
+
+// TestPublish_RevokedDuringTheBody: a client cannot keep a request open to publish after its ban.
+func TestPublish_RevokedDuringTheBody(t *testing.T) {
+	bans := &revocable{Plugin: brokertest.Hooks("bans", nil)}
+	b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{bans}, Set: []string{"plugins.bans=on"}})
+	w, body := httptest.NewRecorder(), io.MultiReader(strings.NewReader(strings.Repeat("x", 300_000)), bans)
+	b.HTTPPublish().ServeHTTP(w, httptest.NewRequest("POST", "/?client_id=app&topic=t", body))
+	if w.Code != 401 || !strings.Contains(w.Body.String(), "revoked") {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
 }
