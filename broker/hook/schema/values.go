@@ -24,6 +24,7 @@ type Values struct {
 	Retain     bool
 	Will       *hook.Publish // nil = the message is no will
 	Topics     []hook.Topic
+	Again      bool     // see hook.Subscribe
 	Filters    []string // nil = all of the session
 	Reason     string   // why a message was dropped, or a connection has ended
 	Connection string   // hook.Disconnect.Connection in decimal; "" = none
@@ -169,7 +170,7 @@ func (v *Values) OnMessageDrop(d *hook.Drop) {
 // OnSubscribe sets the arguments of OnSubscribe and AuthOnSubscribe.
 func (v *Values) OnSubscribe(q *hook.Subscribe) {
 	v.ofClient(q.Client)
-	v.Topics, v.Properties = q.Topics, &q.Properties
+	v.Topics, v.Properties, v.Again = q.Topics, &q.Properties, q.Again
 }
 
 // OnUnsubscribe sets the arguments of that hook.

@@ -195,7 +195,7 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 	a *answer, finish func(error), err error) {
 	e, s, cacheable := h.engine, t.stats, t.Hook[:5] == "auth_"
 	finish = func(error) {}
-	if a = h.cached(t, f); a != nil { // it may have arrived during the wait for memory
+	if a = h.cached(t, f, v); a != nil { // it may have arrived during the wait for memory
 		return a, finish, nil
 	}
 	if h.dryRun {
@@ -221,9 +221,13 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 	return a, finish, err
 }
 
-// cached returns an answer from the cache, or nil.
-func (h *Hooks) cached(t *target, f fields) *answer {
+// cached returns an answer from the cache, or nil. A subscription that is authorized again needs a new one.
+func (h *Hooks) cached(t *target, f fields, v *schema.Values) *answer {
 	if t.stats.cached.Load() == 0 {
+		return nil
+	}
+	if v.Again && !h.dryRun {
+		h.engine.cache.remove(t.cacheKey(f))
 		return nil
 	}
 	a := h.engine.cache.get(time.Now(), t.cacheKey(f))
@@ -249,7 +253,7 @@ func (h *Hooks) cachedEarly(t *target, v *schema.Values, fill func(*schema.Value
 	if size > maxEarlyLookup {
 		return nil
 	}
-	return h.cached(t, arguments(t.Hook, v))
+	return h.cached(t, arguments(t.Hook, v), v)
 }
 
 // cacheable reports whether an answer may be cached: it accepts and does not replace the payload,

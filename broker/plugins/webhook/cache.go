@@ -85,6 +85,15 @@ func (c *cache) put(now time.Time, key cacheKey, from *stats, said *answer, age 
 	}
 }
 
+// remove removes an answer, if there is one.
+func (c *cache) remove(key cacheKey) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.entries[key]; e != nil {
+		c.removeLocked(e)
+	}
+}
+
 // shrinkLocked removes entries until at most n are left.
 func (c *cache) shrinkLocked(n int) {
 	for len(c.entries) > n {

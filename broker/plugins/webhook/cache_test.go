@@ -91,6 +91,25 @@ func TestCache(t *testing.T) {
 	}
 }
 
+// TestCache_Reauthorization: session reauthorize reaches the endpoint, and its refusal also holds for the next SUBSCRIBE.
+func TestCache_Reauthorization(t *testing.T) {
+	r := newRig(t, defaults())
+	r.header = "max-age=86400"
+	r.register("auth_on_subscribe", nil)
+	ask := func(again bool, want hook.Decision) {
+		t.Helper()
+		q := &hook.Subscribe{Client: client(mqtt.V311), Again: again, Topics: []hook.Topic{{Filter: "a", Subscription: mqtt.Subscription{Filter: "a"}}}}
+		if v, _ := r.hooks.AuthOnSubscribe(background, q); v.Decision != want {
+			t.Errorf("again %t: got %+v", again, v)
+		}
+	}
+	ask(false, hook.OK)
+	r.answers(200, `{"result":{"error":"no"}}`)
+	ask(false, hook.OK)
+	ask(true, hook.Deny)
+	ask(false, hook.Deny)
+}
+
 // TestCache_Ends: entries are deleted when they expire, and when there are too many.
 func TestCache_Ends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
