@@ -2,6 +2,8 @@ package router
 
 import (
 	"runtime"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -32,7 +34,8 @@ type cluster struct {
 	announcer Announcer
 	retained  Replicator
 	ids       atomic.Uint64 // last message identifier
-	sections  sections
+	sections  sections      // of the default mountpoint
+	named     sync.Map      // of *sections, by mountpoint; a tenant decides how long its own last
 	removals  removals
 }
 
@@ -201,7 +204,7 @@ func (r *Router) Receive(now time.Time, m *mqtt.Message, share *mqtt.Share, from
 	if share == nil {
 		return r.ReceiveBurst(now, packet.Single(m), b)
 	}
-	defer r.cluster.sections.leave(r.cluster.sections.enter())
+	defer r.cluster.enter(m.Mountpoint).leave()
 	if deliveries = r.receiveShared(now, m, share, from, hops, b); deliveries == 0 {
 		r.awaitRemovals(m, b)
 	}
@@ -212,7 +215,7 @@ func (r *Router) Receive(now time.Time, m *mqtt.Message, share *mqtt.Share, from
 // ReceiveBurst delivers the messages of a burst from another node to all subscribers of this one. It
 // returns the number of deliveries.
 func (r *Router) ReceiveBurst(now time.Time, burst *packet.Burst, b *Batch) (deliveries int) {
-	defer r.cluster.sections.leave(r.cluster.sections.enter())
+	defer r.cluster.enter(burst.Template.Mountpoint).leave()
 	r.matchLocal(burst.Template, b)
 	burst.Shared = len(b.result.Plain) > 1
 	deliveries = r.plain(now, burst, b)
@@ -303,23 +306,46 @@ func (r *Router) receivingMember(q search, g *subtrie.Group[Subscriber], pinned 
 	return r.permittedMember(q.m, g, to, from, hops), true
 }
 
-// Barrier waits until all messages that are being routed are delivered. Those with identifiers above lastID
-// use the current routing table.
-func (r *Router) Barrier() (lastID uint64) {
+// Barrier waits until the messages of some mountpoints that are being routed are delivered; without any, those of all. These include all
+// with identifiers up to lastID, and later ones use the current routing table.
+func (r *Router) Barrier(mountpoints ...string) (lastID uint64) {
 	if r.cluster == nil {
 		return 0
 	}
-	r.cluster.sections.wait()
-	return r.cluster.ids.Load()
+	lastID = r.cluster.ids.Load() // a message that gets one during the wait is not waited for
+	for _, mountpoint := range mountpoints {
+		r.cluster.sectionsOf(mountpoint).wait()
+	}
+	if len(mountpoints) == 0 {
+		r.cluster.sections.wait()
+		for _, s := range r.cluster.named.Range {
+			s.(*sections).wait()
+		}
+	}
+	return lastID
 }
 
-// Routing calls f, for which Barrier waits as for a message that is being routed. Calls may nest. f must not wait for a commit.
-func (r *Router) Routing(f func()) {
+// Routing calls f, for which Barrier waits as for a message of a mountpoint that is being routed. Calls may nest. f must not wait for a commit.
+func (r *Router) Routing(mountpoint string, f func()) {
 	if r.cluster != nil {
-		defer r.cluster.sections.leave(r.cluster.sections.enter())
+		defer r.cluster.enter(mountpoint).leave()
 	}
 	f()
 }
+
+func (n *cluster) sectionsOf(mountpoint string) *sections {
+	if mountpoint == "" {
+		return &n.sections
+	}
+	s, found := n.named.Load(mountpoint)
+	if !found {
+		s, _ = n.named.LoadOrStore(strings.Clone(mountpoint), &sections{waits: make(chan struct{}, 1)})
+	}
+	return s.(*sections)
+}
+
+// enter begins an operation for which Barrier waits.
+func (n *cluster) enter(mountpoint string) section { return n.sectionsOf(mountpoint).enter() }
 
 // sections counts running operations, so that wait can wait for those that have begun before
 // (sleepable read-copy update, McKenney 2006). Safe for concurrent use.
@@ -329,19 +355,22 @@ type sections struct {
 	waits chan struct{} // capacity 1; full while wait runs
 }
 
-// enter begins an operation. Its result must be passed to leave.
-func (s *sections) enter() (phase uint32) {
+// section is a running operation: the counter of its phase.
+type section struct{ in *atomic.Int64 }
+
+// enter begins an operation. The caller must call leave.
+func (s *sections) enter() section {
 	for {
 		p := s.phase.Load() & 1
 		s.in[p].Add(1)
 		if s.phase.Load()&1 == p {
-			return p
+			return section{&s.in[p]}
 		}
 		s.in[p].Add(-1)
 	}
 }
 
-func (s *sections) leave(phase uint32) { s.in[phase].Add(-1) }
+func (s section) leave() { s.in.Add(-1) }
 
 func (s *sections) wait() {
 	s.waits <- struct{}{}

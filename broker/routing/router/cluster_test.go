@@ -1,11 +1,13 @@
 package router
 
 import (
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/subtrie"
 )
 
@@ -27,10 +29,52 @@ func TestSections(t *testing.T) {
 			t.Error("one who has begun before is not waited for")
 		}
 		later := s.enter()
-		s.leave(before)
+		before.leave()
 		<-over // the other may have begun to wait after later
-		s.leave(later)
+		later.leave()
 		<-over
+	})
+}
+
+// TestBarrier_Mountpoints: the slow message of one tenant delays only the barriers for that tenant, and those for all.
+func TestBarrier_Mountpoints(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := new(Router)
+		r.Join(nil, nil, 0)
+		for _, tt := range []struct {
+			mountpoints []string
+			waits       bool
+		}{{[]string{"beta", ""}, false}, {[]string{"beta", "acme"}, true}, {nil, true}} {
+			go r.Routing("acme", func() { <-time.After(time.Second) })
+			synctest.Wait()
+			began := time.Now()
+			if r.Barrier(tt.mountpoints...); time.Since(began) >= time.Second != tt.waits {
+				t.Errorf("%q: took %v", tt.mountpoints, time.Since(began))
+			}
+		}
+	})
+}
+
+// TestBarrier_MessageBeginsDuringTheWait: the result does not cover it, or a migration would switch paths while it is on its way.
+func TestBarrier_MessageBeginsDuringTheWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := new(Router)
+		r.Join(nil, nil, 0)
+		var routing sync.WaitGroup
+		defer routing.Wait()
+		for _, at := range []time.Duration{0, time.Second} {
+			routing.Go(func() {
+				<-time.After(at)
+				r.Routing("", func() {
+					r.cluster.setID(packet.Single(new(mqtt.Message)))
+					<-time.After(2 * time.Second)
+				})
+			})
+		}
+		<-time.After(time.Second / 2)
+		if got := r.Barrier(); got != 1 {
+			t.Errorf("got %d, but only the first message is delivered", got)
+		}
 	})
 }
 

@@ -39,7 +39,7 @@ type redistribution struct {
 func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber, postpone Postpone,
 	items []mqtt.Queued, b *store.Batch) (left []mqtt.Queued, flush []Subscriber) {
 	if r.cluster != nil {
-		defer r.cluster.sections.leave(r.cluster.sections.enter())
+		defer r.cluster.enter(mountpoint).leave()
 	}
 	groups, permanently := map[mqtt.Share]*redistribution{}, postpone != nil
 	for _, it := range items {

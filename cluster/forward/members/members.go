@@ -145,7 +145,7 @@ func (m *Members) Peers() map[membership.Node]*peer.Peer { return *m.peers.Load(
 // Pass is peer.Peer.Pass for a node. It returns false if the node is no peer, unless it was one earlier in the same call
 // of router.Router.Routing. It needs no lock.
 func (m *Members) Pass(now time.Time, n membership.Node, to peer.Address, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) (ok bool) {
-	m.node.Router.Routing(func() {
+	m.node.Router.Routing(msg.Mountpoint, func() {
 		p := m.Peer(n)
 		if p == nil {
 			found, _ := m.retiring.Load(n)

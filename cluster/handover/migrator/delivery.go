@@ -282,7 +282,9 @@ func (m *Migrator) leaveGroup(client string, group mqtt.Share) {
 // flush. Called without a lock.
 func (m *Migrator) deliver(now time.Time, client string, p forwardHeader, msg *mqtt.Message, d mqtt.Delivery,
 	b *store.Batch) (flush *registry.Client) {
-	m.node.Router.Routing(func() { flush = m.deliverOrPass(now, client, p, msg, d, b) }) // the next node may be removed meanwhile
+	m.node.Router.Routing(format.ParseSession(client).Mountpoint, func() { // the next node may be removed meanwhile
+		flush = m.deliverOrPass(now, client, p, msg, d, b)
+	})
 	return flush
 }
 

@@ -180,7 +180,7 @@ func (s *session) decide(c migration.Delivery) decision {
 // forgetDecisions waits until a session that has returned forwards no further message.
 func (w *worker) forgetDecisions() {
 	if s := w.session; s.former != nil {
-		w.migrator.node.Router.Barrier()
+		w.migrator.node.Router.Barrier(s.key.Mountpoint)
 		s.locked(func() { s.decided = decisions{} })
 	}
 }

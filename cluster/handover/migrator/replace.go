@@ -188,7 +188,7 @@ func (w *worker) surrender(old table.Ownership) {
 	m.node.Log.Debug("cluster: a session was replaced on another node; forwarding its messages", "client_id", w.session.key.ClientID)
 	m.node.Registry.DropWill(w.session.key)
 	m.Drain(w.session.name, old.Facts, rec.Subscriptions, func() { w.migrations.Withdraw(w.session.key) })
-	m.node.Router.Barrier()
+	m.node.Router.Barrier(w.session.key.Mountpoint)
 	if m.node.Registry.Tenants.Of(w.session.key.Mountpoint) != nil && w.migrations.Extent(w.session.key).AllBytes > smallQueue {
 		defer m.copying.Await(w.session.lane(winner.Node), largeQueues)()
 	}
@@ -271,7 +271,7 @@ func (m *Migrator) Redirect(to peer.Address, msg *mqtt.Message, b *router.Batch)
 // Recover passes on a message that was queued for an earlier owner of a session when that was removed. The present owner knows
 // whether it counts. Called without a lock.
 func (m *Migrator) Recover(client string, removed membership.Node, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
-	m.node.Router.Routing(func() {
+	m.node.Router.Routing(format.ParseSession(client).Mountpoint, func() {
 		claim := m.table.Lookup(client)
 		p := forwardHeader{Delivery: m.DeliveryOf(msg, d), generation: claim.Generation}
 		p.By = migration.Recovered(removed)

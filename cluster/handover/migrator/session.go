@@ -420,10 +420,11 @@ func (m *Migrator) sendMark(owner, earlier membership.Node, msg *migration.Messa
 			return
 		}
 	}
-	msg.Number = max(msg.Number, m.node.Line()) // it is set for a member that has left
+	mountpoint := format.ParseSession(msg.Client).Mountpoint
+	msg.Number = max(msg.Number, m.node.Line(mountpoint)) // it is set for a member that has left
 	after := func(n membership.Node, f func()) {
 		if p := m.members.Peer(n); p != nil {
-			p.AfterIn(format.ParseSession(msg.Client).Mountpoint, f)
+			p.AfterIn(mountpoint, f)
 		} else {
 			f()
 		}

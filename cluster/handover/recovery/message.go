@@ -21,7 +21,7 @@ type lineRequest struct {
 
 // lineAnswer is the answer to call.Line.
 type lineAnswer struct {
-	Line     uint64      `cbor:"1,keyasint,omitempty"` // see local.Node.Line
+	Line     uint64      `cbor:"1,keyasint,omitempty"` // see local.Node.Line; only with Flush
 	Marks    table.Marks `cbor:"2,keyasint,omitempty"` // the records that the member has
 	Learner  bool        `cbor:"3,keyasint,omitempty"` // it counts in no quorum yet
 	Revision int64       `cbor:"4,keyasint,omitempty"` // of its members

@@ -194,12 +194,14 @@ func (r *Recovery) serveLine(ctx context.Context, from membership.Node, request 
 	if err := r.table.Await(ctx, from, q.Marks); err != nil {
 		return err
 	}
-	if q.Flush {
+	var line uint64
+	if q.Flush { // other callers, such as a new session, must not wait for the messages of all tenants
 		if err := r.awaitPassing(ctx); err != nil {
 			return err
 		}
+		line = r.node.Line(q.Mountpoints...)
 	}
-	_, err := w.Write(wire.Marshal(lineAnswer{Learner: r.learner.Load(), Marks: r.table.Marks(r.nodes()...), Line: r.node.Line(),
+	_, err := w.Write(wire.Marshal(lineAnswer{Learner: r.learner.Load(), Marks: r.table.Marks(r.nodes()...), Line: line,
 		Revision: r.node.Directory.View().Revision, Applied: r.migrator.Revision(), Leaving: r.members.Leaving()}))
 	if p := r.members.Peer(from); q.Flush && p != nil && err == nil {
 		return awaitAcknowledged(ctx, p, q.Mountpoints)

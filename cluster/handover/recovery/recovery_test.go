@@ -159,7 +159,7 @@ func TestRecovery_RoutedDuringRemoval(t *testing.T) {
 			scenario.Sleep(5 * time.Second)
 			n := x.Node(3)
 			var b store.Batch
-			n.Router.Routing(func() {
+			n.Router.Routing("", func() {
 				var route router.HandoffSubscriber
 				n.Router.Members("", mqtt.Share{Name: "g", Filter: "b"}, func(s router.Subscriber) { route = s.(router.HandoffSubscriber) })
 				x.Node(1).Kill()

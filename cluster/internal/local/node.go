@@ -335,9 +335,11 @@ func (n *Node) Number(m *mqtt.Message) (origin membership.Node, number uint64) {
 	return origin, m.ID - uint64(origin)
 }
 
-// Line returns a number above which all messages of this node use the present routing table. Messages up to it have
-// been given to their subscribers.
-func (n *Node) Line() uint64 { return n.Router.Barrier() - uint64(n.Self) }
+// Line returns a number above which the messages of this node use the present routing table. Messages up to it have
+// been given to their subscribers. It is valid for some mountpoints; without any, for all.
+func (n *Node) Line(mountpoints ...string) uint64 {
+	return n.Router.Barrier(mountpoints...) - uint64(n.Self)
+}
 
 // Commit stores a batch, and waits until it and all earlier ones are in stable storage.
 func (n *Node) Commit(b *store.Batch) error {
