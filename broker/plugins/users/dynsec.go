@@ -60,7 +60,6 @@ func (s service) Serve(ctx context.Context, c *hook.Client, payload []byte) {
 		defer hold.Close()
 		ctx = admin.WithMemory(ctx, hold)
 	}
-	s.requesting.Store(c, true)
 	responses := s.answer(ctx, c, payload)
 	for _, r := range responses {
 		s.requests.Inc(1)
@@ -78,15 +77,26 @@ func (s service) Serve(ctx context.Context, c *hook.Client, payload []byte) {
 			s.host.Load().Log.Warn("cannot send a dynamic security reply", "client_id", c.Key.ClientID, "err", err)
 		}
 	}
-	release := func() {
-		s.requesting.Delete(c)
-		s.reviewUser(c)
+	if _, spared := s.requesting.Load(c); spared {
+		s.host.Load().Go(func() { time.Sleep(replyGrace); s.release(c) })
 	}
-	if s.current.Load().rejects(c) {
-		s.host.Load().Go(func() { time.Sleep(replyGrace); release() })
-	} else {
-		release()
+}
+
+// release ends the entry of a client in requesting, and applies the changes of its user that it was spared.
+func (s service) release(c *hook.Client) {
+	s.requesting.Delete(c)
+	s.reviewUser(c)
+}
+
+const errRevoked = protocolError("Not authorized")
+
+// mayContinue returns errRevoked if the client could not send its request again. A long one must not outlast its permission.
+func (s service) mayContinue(c *hook.Client) error {
+	if s.current.Load().rejects(c) || s.Authorize(c).Decision != hook.OK ||
+		c.Listener != nil && c.Listener.Chain != nil && c.Listener.Chain.Load().Admit(c).Decision != hook.OK {
+		return errRevoked
 	}
+	return nil
 }
 
 func (s service) reply(c *hook.Client, responses []response) error {
@@ -149,6 +159,9 @@ func (s service) run(ctx context.Context, c *hook.Client, name string, o object)
 		return response{Command: name, Error: unknownCommand}
 	}
 	x, began := commands[i], time.Now()
+	if err := s.mayContinue(c); err != nil {
+		return response{Command: x.name, Error: errorText(err)}
+	}
 	if x.read != nil {
 		d, err := s.read(ctx, c.Key.Mountpoint)
 		o.reserve = func(bytes int64) error { return admin.Reserve(ctx, bytes) }
@@ -171,9 +184,16 @@ func (s service) run(ctx context.Context, c *hook.Client, name string, o object)
 	result, err := "Done", *o.err
 	if err == nil {
 		receipt, failed := s.update(ctx, c.Key.Mountpoint, func(e editor) error {
+			if err := s.mayContinue(c); err != nil { // it may have waited for its turn
+				return err
+			}
+			s.requesting.Store(c, true)
 			err := edit(e)
 			return cmp.Or(*o.err, err)
 		})
+		if !s.current.Load().rejects(c) {
+			s.release(c)
+		}
 		result, err = strings.ReplaceAll(receipt.Text(result), "\n", "; "), failed
 	}
 	r := response{Command: x.name}

@@ -70,6 +70,19 @@ func TestDynamicSecurity_OwnPassword(t *testing.T) {
 	admin.Ended()
 }
 
+// TestDynamicSecurity_RevokedDuringARequest: the remaining commands are refused, whoever has taken the permission away.
+func TestDynamicSecurity_RevokedDuringARequest(t *testing.T) {
+	for _, revoke := range []string{`"setClientPassword","password":"new"`, `"disableClient"`, `"deleteClient"`, `"removeClientRole","rolename":"admin"`} {
+		r, admin := startDynamic(t, brokertest.Options{})
+		admin.Publish(packet.Publish{Topic: requestTopic,
+			Payload: []byte(`{"commands":[{"username":"admin","command":` + revoke + `},{"command":"createClient","username":"back"}]}`)})
+		brokertest.Eventually(t, func() bool { return r.plugin.requests.Count() == 2 })
+		if r.plugin.current.Load().user("", "back") != "" {
+			t.Errorf("%s: the next command has run", revoke)
+		}
+	}
+}
+
 func TestDynamicSecurity_BadInputChangesNothing(t *testing.T) {
 	r, admin := startDynamic(t, brokertest.Options{})
 	before := r.plugin.current.Load()

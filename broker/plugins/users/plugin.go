@@ -46,7 +46,7 @@ type plugin struct {
 	checker    pwhash.Checker
 	upgrades   upgradeQueue
 	reviewer   reviewer
-	requesting sync.Map // the *hook.Client of each request whose reply may not have been sent
+	requesting sync.Map // each *hook.Client whose own change may lock it out, until it has got the reply
 	// importing is closed after the first attempt to import users.dynamic_security_file; nil = nothing waits.
 	importing atomic.Pointer[chan struct{}]
 
