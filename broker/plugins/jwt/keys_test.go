@@ -205,6 +205,8 @@ func TestDiscovery(t *testing.T) {
 			_, _ = w.Write(setOf(jwkOf("k", edKey())))
 		case "/moved":
 			http.Redirect(w, r, "http://127.0.0.1:1/keys", http.StatusFound)
+		case "/elsewhere":
+			http.Redirect(w, r, "https://127.0.0.1:1/keys", http.StatusFound)
 		case "/page":
 			fmt.Fprint(w, "<html>")
 		default:
@@ -214,12 +216,14 @@ func TestDiscovery(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 	ca := certtest.Write(t, t.TempDir(), "ca", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
-	s := source{issuer: server.URL + "/realm/", caFile: ca, timeout: time.Minute}
+	s := (&Provider{Issuer: server.URL + "/realm/", CAFile: ca, Timeout: time.Minute, Mountpoint: "acme"}).source()
 	for _, c := range [][3]string{
 		{s.issuer, server.URL + "/keys", "<nil>"},
 		{"https://other", server.URL + "/keys", `names the issuer "https://other"`},
 		{s.issuer, "http://127.0.0.1:1/keys", "does not use https"},
 		{s.issuer, server.URL + "/moved", "from https to http"},
+		{s.issuer, "https://127.0.0.1:1/keys?key=secret", "another server"},
+		{s.issuer, server.URL + "/elsewhere", "another server"},
 		{s.issuer, server.URL + "/page", "not a JSON Web Key Set"},
 		{s.issuer, server.URL + "/missing?key=secret", "status 404"},
 		{s.issuer, "", "jwks_uri"},

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -24,6 +25,8 @@ type source struct {
 	issuer, url, file string
 	caFile            string
 	refresh, timeout  time.Duration
+	// confined is set if a tenant may run the server. That must not make the broker send requests to others.
+	confined bool
 }
 
 // source returns where the keys of a provider without a secret are.
@@ -32,6 +35,8 @@ func (p *Provider) source() source {
 	if p.discovers() {
 		s.issuer = p.Issuer
 	}
+	mountpoint, _ := p.fixedMountpoint()
+	s.confined = mountpoint != ""
 	return s
 }
 
@@ -121,6 +126,9 @@ func (s source) newClient() (*http.Client, error) {
 			if len(before) > maxRedirects || before[len(before)-1].URL.Scheme == "https" && next.URL.Scheme != "https" {
 				return errors.New("too many redirects, or one from https to http")
 			}
+			if s.leaves(before[0].URL, next.URL) {
+				return errOtherServer
+			}
 			return nil
 		},
 	}, nil
@@ -149,8 +157,17 @@ func (s source) discover(ctx context.Context, client *http.Client) (string, erro
 		return "", fmt.Errorf("%s names the issuer %.200q; set issuer to exactly that", address, document.Issuer)
 	case issuer.Scheme == "https" && keys.Scheme != "https":
 		return "", fmt.Errorf("%s: jwks_uri does not use https", address)
+	case s.leaves(issuer, keys):
+		return "", fmt.Errorf("%s: jwks_uri is %s: %w", address, value.HideURLSecrets(document.Keys), errOtherServer)
 	}
 	return document.Keys, nil
+}
+
+var errOtherServer = errors.New("a provider with a mountpoint may not refer to another server; if you trust that, set jwks_url to its URL")
+
+// leaves reports whether a confined server refers to another host or port.
+func (s source) leaves(from, to *url.URL) bool {
+	return s.confined && !strings.EqualFold(from.Host, to.Host)
 }
 
 // maxQuoted limits a text of the server that an error repeats, in bytes. Each refused login has a copy.
