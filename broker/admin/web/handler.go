@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"time"
@@ -177,6 +178,9 @@ func (o Options) guard(module string, mode Mode, h http.Handler) http.Handler {
 			case known != nil:
 				protect(known)
 				if isProbe(module, r) || o.allow(w, known) {
+					if known.ContentLength != 0 { // it is a copy of r
+						known.Body = checkedBody{known.Body, func() error { return o.checkAgain(known, module) }}
+					}
 					h.ServeHTTP(w, known)
 				}
 			case o.allow(w, r):
@@ -229,9 +233,25 @@ func keyOf(r *http.Request) string {
 	return key
 }
 
-// checkAgain checks the API key of a command that was authorized before.
-func (o Options) checkAgain(r *http.Request) error {
-	scope := "mgmt"
+// checkedBody is the body of a request, which fails at its end unless the API key is still valid. A client can withhold that end.
+type checkedBody struct {
+	io.ReadCloser
+	check func() error
+}
+
+// Read implements io.Reader.
+func (b checkedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err == io.EOF {
+		if refusal := b.check(); refusal != nil {
+			return 0, refusal
+		}
+	}
+	return n, err
+}
+
+// checkAgain checks the API key of a request that was authorized before.
+func (o Options) checkAgain(r *http.Request, scope string) error {
 	if readOnly(r) {
 		scope = admin.ViewScope
 	}

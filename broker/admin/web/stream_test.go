@@ -2,12 +2,14 @@ package web
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -89,6 +91,32 @@ func TestStream(t *testing.T) {
 	f("text/plain", "tick\\x1b\n", true)
 	f("text/plain", "tick\\x1b\n", false)
 	f("application/json", `{"type":"text","text":"tick\u001b"}`+"\n", true)
+}
+
+// readerFunc is an io.Reader.
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+// TestCommand_KeyDeletedDuringTheBody: a request that was kept open does not run.
+func TestCommand_KeyDeletedDuringTheBody(t *testing.T) {
+	var n int
+	o := fixture(t, &n)
+	err := o.Registry.Add(admin.Command{Path: "late", Doc: "d", Run: func(context.Context, *admin.Call) (admin.Result, error) {
+		t.Error("the command has run")
+		return admin.Text(""), nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/api/v1/late", readerFunc(func([]byte) (int, error) {
+		_, err := o.Keys.(*admin.Keys).Delete(t.Context(), "good", "")
+		return 0, cmp.Or(err, io.EOF)
+	}))
+	r.Header.Set("X-Api-Key", "good")
+	if New(o).ServeHTTP(w, r); !strings.Contains(w.Body.String(), admin.ErrKeyUnknown.Error()) {
+		t.Errorf("got %d %s", w.Code, w.Body)
+	}
 }
 
 // TestStream_KeyDeleted: a stream sends nothing more once its API key is deleted.
