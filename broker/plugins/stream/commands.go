@@ -70,7 +70,10 @@ func (p *plugin) show(c *admin.Call, n *broker.Node) admin.Table {
 			oldest = x.Oldest.Truncate(time.Second)
 		}
 		use := p.usageOf(name, n)
-		lastError, lastErrorAt := use.lastError.Cells()
+		var lastError, lastErrorAt any
+		if e := use.lastError.Load(); e != nil && (!confined || e.mountpoint == mountpoint) {
+			lastError, lastErrorAt = e.Cells()
+		}
 		if s == nil {
 			t.Rows = append(t.Rows, []any{n.Name(), name, "unused", nil, nil, x.Entries, x.Bytes, nil, oldest, nil, 0, use.gaps.Load(),
 				x.DroppedStore, lastError, lastErrorAt})

@@ -128,7 +128,7 @@ func (f feed) Open(ctx context.Context, n *broker.Node, r *broker.FeedRequest) (
 	}
 	client, logged := r.Client.Key, false
 	gap := func() {
-		use.lastError.Record(fmt.Sprintf("messages were deleted before client %q read them; raise max_age or max_bytes", client.ClientID))
+		use.recordError(client.Mountpoint, fmt.Sprintf("messages were deleted before client %q read them; raise max_age or max_bytes", client.ClientID))
 		use.gaps.Add(1)
 		if !logged {
 			logged = true

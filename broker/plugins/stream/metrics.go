@@ -24,9 +24,21 @@ type usageKey struct {
 type usage struct {
 	readers                         *ledger.Pool // nil without a node
 	delivered, skipped, gaps, stuck atomic.Int64
-	lastError                       admin.LastError
+	lastError                       atomic.Pointer[readerError]
 
 	counted Row // the counters when they were last read; guarded by plugin.mu
+}
+
+// readerError names a client, and perhaps a topic, of a mountpoint. The stream may have another one by the time it is shown.
+type readerError struct {
+	admin.LastError
+	mountpoint string
+}
+
+func (u *usage) recordError(mountpoint, text string) {
+	e := &readerError{mountpoint: mountpoint}
+	e.Record(text)
+	u.lastError.Store(e)
 }
 
 func (p *plugin) usageOf(name string, n *broker.Node) *usage {

@@ -84,7 +84,7 @@ func (r *reader) reportLocked() {
 	r.reported = true
 	m := r.open[0].message
 	r.usage.stuck.Add(1)
-	r.usage.lastError.Record(fmt.Sprintf("the position of client %q is stuck: it has not acknowledged a message to %.200s with %d bytes of payload",
+	r.usage.recordError(r.client.Mountpoint, fmt.Sprintf("the position of client %q is stuck: it has not acknowledged a message to %.200s with %d bytes of payload",
 		r.client.ClientID, m.Topic, len(m.Payload)))
 	r.log.Warn("the position of a stream's reader is stuck at a message that it has not acknowledged", "stream", r.stream.name,
 		"client_id", r.client.ClientID, "mountpoint", r.client.Mountpoint, "topic", m.Topic, "payload_bytes", len(m.Payload),
