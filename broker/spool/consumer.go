@@ -13,7 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// ConsumerConfig describes a Consumer. The zero value is valid.
+// ConsumerConfig describes a Consumer. The zero value is valid for the default mountpoint.
 type ConsumerConfig struct {
 	// Mountpoint is the only one whose messages Lease returns. It must be Config.Mountpoint, as the caller has configured it: an old
 	// consumer may still run when the spool has got another one. AnyMountpoint is for a caller that checks each message itself.

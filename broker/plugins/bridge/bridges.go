@@ -106,7 +106,9 @@ func (s *Bridges) Configure(cfg *Config) error {
 				list = append(list, before)
 				continue
 			}
-			b.history = before.history
+			if before.spec.mountpoint() == spec.mountpoint() { // or another tenant's broker would be told the old filters
+				b.history = before.history
+			}
 		}
 		list, changed = append(list, b), append(changed, b)
 	}

@@ -196,11 +196,13 @@ func (o *outbox) fill() error {
 		if err != nil {
 			return fmt.Errorf("bridge: reading the spool: %w", err)
 		}
-		if len(page) == 0 {
+		if src == nil {
 			for _, r := range o.journal.dropRestored() { // their entries were purged
 				o.ids.unreserve(r.id)
 			}
 			o.holds.loading = false
+		}
+		if len(page) == 0 {
 			return nil
 		}
 		for _, e := range page {

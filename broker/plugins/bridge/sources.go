@@ -34,7 +34,7 @@ func newSources(spools []*spool.Spool, config spool.ConsumerConfig) *sources {
 	return s
 }
 
-// read returns the next entries and their source. If it returns none, ready will signal more.
+// read returns the next entries and their source. If it returns none, ready will signal more, and the source is nil if all are empty.
 func (s *sources) read(limit, maxBytes int) (*source, []spool.Entry, error) {
 	for _, src := range s.list {
 		if src.empty.Load() {
@@ -46,6 +46,10 @@ func (s *sources) read(limit, maxBytes int) (*source, []spool.Entry, error) {
 		}
 		if len(page) > 0 {
 			return src, page, nil
+		}
+		if src.More() { // the next source must not overtake it
+			signal(s.ready)
+			return src, nil, nil
 		}
 		s.watch(src)
 	}

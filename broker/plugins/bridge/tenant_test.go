@@ -63,6 +63,33 @@ func TestTenant_RemoteClaimsLoopback(t *testing.T) {
 	sub.Take()
 }
 
+// TestTenant_BridgeChangesHands: the broker of the next mountpoint does not learn the filters of the previous one.
+func TestTenant_BridgeChangesHands(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	_, p := start(t, brokertest.Options{}, brokertest.Start(t, brokertest.Options{}).Addr, "topic.1=secret/* in 1", "mountpoint=acme")
+	p.wait("up", isUp)
+	p.configure("bridge.tcp.br="+l.Addr().String(), "bridge.tcp.br.topic.1=t in 1", "bridge.tcp.br.mountpoint=beta")
+	c, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for remote := client.New(c, 0); ; {
+		switch got, err := remote.Receive(); got.(type) {
+		case *packet.Connect:
+			_ = remote.Send(&packet.Connack{})
+		case *packet.Subscribe:
+			return
+		default:
+			t.Fatalf("got %+v, %v", got, err)
+		}
+	}
+}
+
 // TestTenant_LargeIncomingMessage: a bridge does not let a tenant publish more than its clients may.
 func TestTenant_LargeIncomingMessage(t *testing.T) {
 	far := brokertest.Start(t, brokertest.Options{})
