@@ -28,7 +28,7 @@ func (s *checkSlice) over() bool {
 	}
 	now := beat.Stamp(time.Now())
 	if s.last != 0 {
-		s.spent += time.Duration(now - s.last)
+		s.spent += min(time.Duration(now-s.last), s.length/4) // one slow check may have been preempted
 	}
 	s.last = now
 	return s.spent > s.length

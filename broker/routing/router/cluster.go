@@ -35,7 +35,7 @@ type cluster struct {
 	retained  Replicator
 	ids       atomic.Uint64 // last message identifier
 	sections  sections      // of the default mountpoint
-	named     sync.Map      // of *sections, by mountpoint; a tenant decides how long its own last
+	named     sync.Map      // of *sections, by mountpoint, because a tenant decides how long its own last; none is removed
 	removals  removals
 }
 
