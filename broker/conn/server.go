@@ -222,33 +222,42 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 	if w.Expiry > 0 {
 		m.Expires = now.Add(w.Expiry)
 	}
-	if s.Store.Refuses(!b.Admitted) != nil { // b is not to be refused because of the will
-		return func() { s.Inject(now, info, &m, w) }
-	}
-	b.Admitted = true // a refusal would delete the will without its deliveries
-	key, opened := m.Publisher, s.Gate.Opened()
+	key, opened, tenant := m.Publisher, s.Gate.Opened(), s.Tenants.Of(m.Mountpoint) != nil
 	if info != nil {
 		key = info.Key
 	}
-	if opened {
-		s.unlessWillWaits(key, &m, func() { _, flush = s.route(now, info, &m, w, b) })
-		if flush != nil {
-			return flush
+	var publish func(committed func(error))
+	if s.Store.Refuses(!b.Admitted) != nil { // b is not to be refused because of the will
+		if !tenant {
+			return func() { s.Inject(now, info, &m, w) }
+		}
+		publish = func(committed func(error)) {
+			s.inject(time.Now(), info, &m, w, &store.Batch{})
+			committed(nil)
+		}
+	} else {
+		b.Admitted = true // a refusal would delete the will without its deliveries
+		if opened {
+			s.unlessWillWaits(key, &m, func() { _, flush = s.route(now, info, &m, w, b) })
+			if flush != nil {
+				return flush
+			}
+		}
+		record := registry.KeepWill(w, b)
+		publish = func(committed func(error)) {
+			b := store.Batch{Admitted: true}
+			b.DropRecord(record)
+			b.Then(committed)
+			s.inject(time.Now(), info, &m, w, &b)
 		}
 	}
-	record := registry.KeepWill(w, b)
-	publish := func(committed func(error)) {
-		b := store.Batch{Admitted: true}
-		b.DropRecord(record)
-		b.Then(committed)
-		s.inject(time.Now(), info, &m, w, &b)
-	}
-	if opened {
-		return s.queueWill(key, info, &m, publish)
+	start := func() { publish(func(error) {}) }
+	if opened || tenant { // the gate does not wait for a tenant's wills
+		start = s.queueWill(key, info, &m, publish)
 	}
 	return func() {
-		if f := func() { publish(func(error) {}) }; !s.Gate.before(f) {
-			f()
+		if !s.Gate.before(start) {
+			start()
 		}
 	}
 }

@@ -13,11 +13,11 @@ import (
 // Numbers of receivers from which a tenant's will waits.
 const (
 	costlyWill = 4   // for the tenant's commits; below, storing the will costs as much as publishing it
-	wideWill   = 100 // also behind the tenant's other wills
+	wideWill   = 100 // in any case: the tenant's rules can make each of them costly, and the caller may serve all clients
 )
 
-// unlessWillWaits calls publish for the will of a client, unless its tenant is short of time, or short of commits for its many
-// receivers, or an earlier one is waiting. A tenant's will also waits if a plugin parses it, which may take long.
+// unlessWillWaits calls publish for the will of a client, unless its tenant is short of time, or it has many receivers, or an
+// earlier one is waiting. A tenant's will also waits if a plugin parses it, which may take long.
 func (s *Server) unlessWillWaits(key mqtt.SessionKey, m *mqtt.Message, publish func()) {
 	if s.WaitingWill(key) != nil {
 		return
@@ -27,13 +27,11 @@ func (s *Server) unlessWillWaits(key mqtt.SessionKey, m *mqtt.Message, publish f
 		return
 	}
 	a.IfTimeLeft(func() {
-		limit := 0
+		limit := wideWill
 		if a.Overcommitted(-tenancy.MaxCommitLoad) {
 			limit = costlyWill
-		} else if a != nil && a.WaitingWills.Load() > 0 {
-			limit = wideWill
 		}
-		if limit == 0 || s.Router.Candidates(m, new(router.Batch)) < limit {
+		if a == nil || s.Router.Candidates(m, new(router.Batch)) < limit {
 			publish()
 		}
 	})

@@ -390,6 +390,25 @@ func TestLargeWills(t *testing.T) {
 	})
 }
 
+// TestWills_ManyReceivers: such a will is routed on the tenant's goroutine, even if it is the first.
+func TestWills_ManyReceivers(t *testing.T) {
+	simulate(t, "", func(t *testing.T, b *brokertest.Broker) {
+		receiver, _ := b.Connect(clean("receiver"))
+		for i := range 100 {
+			receiver.Subscribe(0, fmt.Sprintf("$share/%d/w", i))
+		}
+		login := clean("device")
+		login.Will = &packet.Will{Topic: "w"}
+		device, _ := b.Connect(login)
+		began := time.Now()
+		b.Tenants.Of("acme").Wills.Go(func() { timetest.Sleep(time.Second) })
+		device.Close()
+		if receiver.Take(); time.Since(began) < time.Second {
+			t.Error("another goroutine has routed the will")
+		}
+	})
+}
+
 // TestWills_WaitForCommits: wills with a few receivers each add up, so they wait while the tenant's commits are far behind.
 func TestWills_WaitForCommits(t *testing.T) {
 	simulate(t, "", func(t *testing.T, b *brokertest.Broker) {
