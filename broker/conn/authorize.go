@@ -70,13 +70,13 @@ func (s *Server) RecheckAdmission(cl *registry.Client) bool {
 	return true
 }
 
-// DisconnectRevoked closes the connection of a hook.Client as not authorized, and reports whether it was open. If that stores large
-// records of a tenant, they follow in its turn, because one change can affect all its clients. Called without any lock.
+// DisconnectRevoked closes the connection of a hook.Client as not authorized, and reports whether it was open. A tenant's will and
+// messages for share groups follow in its turn, because the caller may serve all tenants. Called without any lock.
 func (s *Server) DisconnectRevoked(cl *registry.Client, of *hook.Client) bool {
 	now := time.Now()
 	cl.Lock()
 	c, _ := cl.Connection().(*Conn)
-	if c == nil || c.info != of || c.account() == nil || c.login != connected || !cl.HasLargeRecords(true) {
+	if c == nil || c.info != of || c.account() == nil || c.login != connected {
 		cl.Unlock()
 		return s.Registry.DisconnectClient(now, of, mqtt.NotAuthorized)
 	}

@@ -569,3 +569,24 @@ func TestTenant_RevokedConnectionEndsAtOnce(t *testing.T) {
 		brokertest.Eventually(t, func() bool { return b.Registry.Get(cl.Key()) == nil })
 	})
 }
+
+// TestTenant_RevokedSessionEndsInItsTurn: the goroutine that enforces the bans of all tenants does not pass on a session's messages.
+func TestTenant_RevokedSessionEndsInItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := withTenant(t, brokertest.Options{})
+		c, _ := b.Connect(packet.Connect{ClientID: "c"})
+		cl, processors := b.Registry.Get(mqtt.SessionKey{Mountpoint: "acme", ClientID: "c"}), b.Tenants.Of("acme").Processors
+		info, _ := cl.Info(false)
+		for range cap(processors) {
+			processors.Lock()
+		}
+		b.Server.DisconnectRevoked(cl, info.Client)
+		if brokertest.Next[*packet.Disconnect](c); b.Registry.Get(cl.Key()) == nil {
+			t.Error("the caller has ended the session")
+		}
+		for range cap(processors) {
+			processors.Unlock()
+		}
+		brokertest.Eventually(t, func() bool { return b.Registry.Get(cl.Key()) == nil })
+	})
+}
