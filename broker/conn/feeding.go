@@ -3,6 +3,7 @@ package conn
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"time"
@@ -191,9 +192,31 @@ func (o *openedFeeds) closeUnused() {
 	}
 }
 
-// openFeeds opens readers for the new subscriptions to feeds among the topics of q, and refuses those that fail. Called on a
-// worker, without the lock.
-func (c *Conn) openFeeds(q *hook.Subscribe) openedFeeds {
+// resolveFeeds returns the results of Feed.Resolve for the topics of q, by filter. It is nil if none belongs to a feed.
+func (c *Conn) resolveFeeds(q *hook.Subscribe) (needed map[string][]string) {
+	for i := range q.Topics {
+		t := &q.Topics[i]
+		if feed := c.srv.feedOf(t.Filter); feed != nil && !t.Code.IsError() {
+			if needed == nil {
+				needed = map[string][]string{}
+			}
+			needed[t.Filter], _ = feed.Resolve(&FeedRequest{Client: c.info, Subscription: t.Subscription, Properties: q.Properties.User})
+		}
+	}
+	return needed
+}
+
+// outdatedReader is a reader for another definition of its feed than the one that was authorized. It fails, so that the subscription is
+// authorized again, and continues at its position.
+type outdatedReader struct{ FeedReader }
+
+func (outdatedReader) Next(context.Context, int) ([]FeedMessage, error) {
+	return nil, errors.New("its definition has just changed")
+}
+
+// openFeeds opens readers for the new subscriptions to feeds among the topics of q, and refuses those that fail. authorized is the result of
+// resolveFeeds from before the plugins were asked. Called on a worker, without the lock.
+func (c *Conn) openFeeds(q *hook.Subscribe, authorized map[string][]string) openedFeeds {
 	ctx, cancel := context.WithTimeout(context.Background(), feedOpenTimeout)
 	defer cancel()
 	o := openedFeeds{readers: map[string]FeedReader{}, errs: map[string]error{}}
@@ -210,11 +233,15 @@ func (c *Conn) openFeeds(q *hook.Subscribe) openedFeeds {
 			continue
 		}
 		sub.QoS = min(sub.QoS, mqtt.AtLeastOnce)
-		r, err := feed.Open(ctx, &FeedRequest{Client: c.info, Subscription: sub, Properties: q.Properties.User})
+		request := &FeedRequest{Client: c.info, Subscription: sub, Properties: q.Properties.User}
+		r, err := feed.Open(ctx, request)
 		if err != nil {
 			v := feedRefusal(err)
 			t.Code, o.errs[t.Filter], o.reason = v.SubscribeCode(), err, cmp.Or(o.reason, v.ReasonString)
 			continue
+		}
+		if now, _ := feed.Resolve(request); !slices.Equal(now, authorized[sub.Filter]) {
+			r = outdatedReader{r}
 		}
 		o.readers[sub.Filter] = r
 	}

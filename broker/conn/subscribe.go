@@ -89,7 +89,7 @@ func (in *reader) checkFilters(now time.Time, on executor, slot session.Slot, p 
 // authorizeSubscribe asks the plugins and makes the subscriptions that they permit.
 func (in *reader) authorizeSubscribe(now time.Time, on executor, slot session.Slot, q *hook.Subscribe) {
 	codes := make([]mqtt.ReasonCode, len(q.Topics))
-	hasFeeds := slices.ContainsFunc(q.Topics, func(t hook.Topic) bool { return in.conn.srv.feedOf(t.Filter) != nil })
+	feedFilters := in.conn.resolveFeeds(q)
 	epoch := in.conn.srv.epochs.current.Load()
 	var v hook.Verdict
 	var mod *hook.SubscribeResult
@@ -123,8 +123,8 @@ func (in *reader) authorizeSubscribe(now time.Time, on executor, slot session.Sl
 		byPlugin, reason = nil, ""
 	}
 	var feeds openedFeeds
-	if hasFeeds { // a filter that a plugin has rewritten to a feed is otherwise opened later
-		feeds = in.conn.openFeeds(q)
+	if feedFilters != nil { // a filter that a plugin has rewritten to a feed is otherwise opened later
+		feeds = in.conn.openFeeds(q, feedFilters)
 		reason = cmp.Or(reason, feeds.reason)
 	}
 	var set changeSet

@@ -27,12 +27,17 @@ type testFeed struct {
 	events  chan string
 	full    atomic.Bool
 	refused atomic.Int64
+	widens  atomic.Bool // the next Open makes it wide
+	wide    atomic.Bool // it needs the topic "secret" too
 }
 
 func (f *testFeed) Resolve(r *broker.FeedRequest) ([]string, error) {
 	name := strings.TrimPrefix(r.Subscription.Filter, "$feed/")
 	if name == "unknown" {
 		return nil, &broker.FeedError{Code: mqtt.TopicFilterInvalid, Reason: "no such feed"}
+	}
+	if f.wide.Load() {
+		return []string{name, "secret"}, nil
 	}
 	return []string{name}, nil
 }
@@ -42,6 +47,7 @@ func (f *testFeed) Open(_ context.Context, _ *broker.Node, r *broker.FeedRequest
 		f.refused.Add(1)
 		return nil, &broker.FeedError{Code: mqtt.QuotaExceeded, Reason: "too many readers"}
 	}
+	f.wide.CompareAndSwap(false, f.widens.Load())
 	f.events <- fmt.Sprintf("open %q", r.Position)
 	return &testReader{f, r.Position}, nil
 }
@@ -194,4 +200,15 @@ func TestFeed_SuspendedSubscriptionsTakeTurns(t *testing.T) {
 		}
 		f.expect(t, slices.Repeat([]string{`open ""`}, count)...)
 	})
+}
+
+// TestFeed_DefinitionChangesDuringSubscribe: the client was authorized for the old topics, so it gets nothing from the new reader.
+func TestFeed_DefinitionChangesDuringSubscribe(t *testing.T) {
+	b, f := startWithFeed(t, nil, "topic a\ntopic $feed/a")
+	f.widens.Store(true)
+	f.offer("secret", 1)
+	c, _ := b.Connect(packet.Connect{ClientID: "c"})
+	c.Subscribe(0, "$feed/a")
+	f.expect(t, `open ""`, "close")
+	c.Quiet()
 }
