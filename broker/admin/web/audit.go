@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -66,7 +67,9 @@ func (o Options) run(r *http.Request, call *admin.Call) (result admin.Result, er
 			return nil, err
 		}
 	}
-	if mountpoint := Mountpoint(r); mountpoint != "" {
+	if revoked := o.checkAgain(r); revoked != nil { // the request may have waited for long
+		err = fmt.Errorf("%w: %w", admin.ErrForbidden, revoked)
+	} else if mountpoint := Mountpoint(r); mountpoint != "" {
 		err = call.Confine(mountpoint)
 	}
 	if readOnly(r) && call.Command != nil {

@@ -179,7 +179,7 @@ func (o Options) guard(module string, mode Mode, h http.Handler) http.Handler {
 				protect(known)
 				if isProbe(module, r) || o.allow(w, known) {
 					if known.ContentLength != 0 { // it is a copy of r
-						known.Body = checkedBody{known.Body, func() error { return o.checkAgain(known, module) }}
+						known.Body = checkedBody{known.Body, func() error { return o.checkAgain(known) }}
 					}
 					h.ServeHTTP(w, known)
 				}
@@ -250,10 +250,14 @@ func (b checkedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// checkAgain checks the API key of a request that was authorized before.
-func (o Options) checkAgain(r *http.Request, scope string) error {
-	if readOnly(r) {
-		scope = admin.ViewScope
+// scopeKey is the context key for the scope with which an API key has authorized a request.
+type scopeKey struct{}
+
+// checkAgain checks the API key of a request that was authorized before. It returns nil for one that needed no key.
+func (o Options) checkAgain(r *http.Request) error {
+	scope, needed := r.Context().Value(scopeKey{}).(string)
+	if !needed {
+		return nil
 	}
 	mountpoint, err := o.Keys.Check(o.Now(), keyOf(r), scope)
 	if err == nil && mountpoint != Mountpoint(r) {
@@ -282,12 +286,13 @@ func (o Options) authorized(r *http.Request, module string) (known *http.Request
 	if err != nil && module == "mgmt" {
 		if own, viewErr := o.Keys.Check(now, key, admin.ViewScope); viewErr == nil {
 			mountpoint, err, known = own, nil, known.WithContext(context.WithValue(known.Context(), viewKey{}, true))
+			module = admin.ViewScope
 		}
 	}
 	if err == nil {
 		result = backoff.Right
 		who := mqtt.Identity{Mountpoint: mountpoint, Source: mqtt.SourceAPIKey, Name: admin.KeyID(key)}.Principal()
-		return known.WithContext(context.WithValue(known.Context(), principalKey{}, who)), 0
+		return known.WithContext(context.WithValue(context.WithValue(known.Context(), principalKey{}, who), scopeKey{}, module)), 0
 	}
 	if errors.Is(err, admin.ErrKeyUnknown) {
 		result = backoff.Wrong

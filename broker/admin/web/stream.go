@@ -54,7 +54,7 @@ func (o Options) stream(w http.ResponseWriter, r *http.Request, s admin.Stream, 
 		out.write = func(w io.Writer, p []byte) error { return admin.WriteJSON(w, admin.Text(p)) }
 	}
 	if s.File == "" && hasKey(r) {
-		out.permitted = func() error { return o.checkAgain(r, "mgmt") }
+		out.permitted = func() error { return o.checkAgain(r) }
 	}
 	_ = out.control.SetReadDeadline(time.Time{}) // otherwise its expiry would look like a disconnect of the client
 	if _, err := out.Write(nil); err != nil {

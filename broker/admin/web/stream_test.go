@@ -119,6 +119,19 @@ func TestCommand_KeyDeletedDuringTheBody(t *testing.T) {
 	}
 }
 
+// TestCommand_KeyDeletedDuringAWait: a tenant can make its own requests wait.
+func TestCommand_KeyDeletedDuringAWait(t *testing.T) {
+	var changed int
+	o := fixture(t, &changed)
+	o.AwaitAudit = func(ctx context.Context, _ string) error {
+		_, err := o.Keys.(*admin.Keys).Delete(ctx, "good", "")
+		return err
+	}
+	if w := do(New(o), http.MethodGet, "/api/v1/set?a=b", "x-api-key", "good"); w.Code != http.StatusForbidden || changed != 0 {
+		t.Errorf("got %d %s after %d changes", w.Code, w.Body, changed)
+	}
+}
+
 // TestStream_KeyDeleted: a stream sends nothing more once its API key is deleted.
 func TestStream_KeyDeleted(t *testing.T) {
 	var n int
