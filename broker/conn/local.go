@@ -351,6 +351,11 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 		return 0, c.refusePublish(m, v)
 	}
 	if service, _ := chain.Service(m.Topic); service != nil {
+		if !c.expires.IsZero() {
+			var cancel func()
+			ctx, cancel = context.WithDeadline(ctx, c.expires)
+			defer cancel()
+		}
 		return 0, c.srv.callService(ctx, service, c.info, m.Payload)
 	}
 	if mod != nil {

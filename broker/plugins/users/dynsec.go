@@ -90,9 +90,10 @@ func (s service) release(c *hook.Client) {
 
 const errRevoked = protocolError("Not authorized")
 
-// mayContinue returns errRevoked if the client could not send its request again. A long one must not outlast its permission.
-func (s service) mayContinue(c *hook.Client) error {
-	if s.current.Load().rejects(c) || s.Authorize(c).Decision != hook.OK ||
+// mayContinue returns errRevoked if the client could not send its request again. A long one must not outlast its permission, nor the
+// connection, which ends with an expired token or a revoked certificate.
+func (s service) mayContinue(ctx context.Context, c *hook.Client) error {
+	if c.Ended() || ctx.Err() != nil || s.current.Load().rejects(c) || s.Authorize(c).Decision != hook.OK ||
 		c.Listener != nil && c.Listener.Chain != nil && c.Listener.Chain.Load().Admit(c).Decision != hook.OK {
 		return errRevoked
 	}
@@ -159,7 +160,7 @@ func (s service) run(ctx context.Context, c *hook.Client, name string, o object)
 		return response{Command: name, Error: unknownCommand}
 	}
 	x, began := commands[i], time.Now()
-	if err := s.mayContinue(c); err != nil {
+	if err := s.mayContinue(ctx, c); err != nil {
 		return response{Command: x.name, Error: errorText(err)}
 	}
 	if x.read != nil {
@@ -184,7 +185,7 @@ func (s service) run(ctx context.Context, c *hook.Client, name string, o object)
 	result, err := "Done", *o.err
 	if err == nil {
 		receipt, failed := s.update(ctx, c.Key.Mountpoint, func(e editor) error {
-			if err := s.mayContinue(c); err != nil { // it may have waited for its turn
+			if err := s.mayContinue(ctx, c); err != nil { // it may have waited for its turn
 				return err
 			}
 			s.requesting.Store(c, true)
