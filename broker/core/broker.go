@@ -403,23 +403,24 @@ func (b *Broker) storeProblems() (why []string) {
 const maxLinger = time.Second
 
 // Stop ends the broker. It closes the listeners, disconnects clients with ServerShuttingDown, and
-// commits persistent data. After limit it returns an error if work is left. Clients that do not close
-// their side take at most a quarter of limit.
+// commits persistent data. After limit it returns an error if work is left, and earlier if that is a tenant's (see awaitStop). Clients
+// that do not close their side take at most a quarter of limit.
 //
 // Spec: MQTT 5.0 §3.14 (0x8B).
 func (b *Broker) Stop(limit time.Duration) error {
-	return b.stop(limit, func(now time.Time) { b.Registry.DisconnectAll(now, mqtt.ServerShuttingDown) })
+	return b.stop(limit, limit/tenantStopShare, func(now time.Time) { b.Registry.DisconnectAll(now, mqtt.ServerShuttingDown) })
 }
 
 // Abandon ends the broker as a crash would, but within limit and with all its goroutines. Connections
 // close without a DISCONNECT, no will is published for that, and the store keeps their sessions as they
 // are: the next broker on that store resumes them and publishes the wills that are due.
 func (b *Broker) Abandon(limit time.Duration) error {
-	return b.stop(limit, func(time.Time) { b.Registry.Abandon() })
+	return b.stop(limit, limit, func(time.Time) { b.Registry.Abandon() })
 }
 
-// stop implements Stop and Abandon. end is called once no client can connect any longer.
-func (b *Broker) stop(limit time.Duration, end func(now time.Time)) error {
+// stop implements Stop and Abandon. end is called once no client can connect any longer. forTenants is the part of limit that the
+// work of tenants may take.
+func (b *Broker) stop(limit, forTenants time.Duration, end func(now time.Time)) error {
 	b.Stage("stopping")
 	b.ready.Store(false)
 	b.start.fail(errShutdown)
@@ -434,9 +435,9 @@ func (b *Broker) stop(limit time.Duration, end func(now time.Time)) error {
 		b.Cluster.Stopping()
 	}
 	now := time.Now()
-	end(now)
 	done := make(chan error, 1)
 	go func() {
+		end(now)
 		b.Server.WaitResponses(min(maxLinger, limit/4))
 		b.closeEngine(limit / 2)
 		b.Server.Wait()
@@ -460,12 +461,58 @@ func (b *Broker) stop(limit time.Duration, end func(now time.Time)) error {
 		}
 		done <- err
 	}()
-	select {
-	case err := <-done:
-		return err
-	case <-time.After(limit - time.Since(now)):
-		return fmt.Errorf("broker: did not stop within shutdown_timeout = %s", limit)
+	return b.awaitStop(done, limit, forTenants)
+}
+
+// A tenant decides how long its messages and wills take, and no tenant is served until the node has restarted or failed over. So a
+// stop waits for the work of tenants for one tenantStopShare of its limit, measured in samples.
+const (
+	tenantStopShare  = 8
+	tenantStopSample = 20 * time.Millisecond
+)
+
+// awaitStop returns the result of a stop, or an error if that takes too long. The process must then exit: as after a crash, the
+// store has all acknowledged messages and the wills that are not published yet.
+func (b *Broker) awaitStop(done <-chan error, limit, forTenants time.Duration) error {
+	late, sample := time.NewTimer(limit), time.NewTicker(tenantStopSample)
+	defer late.Stop()
+	defer sample.Stop()
+	var waited time.Duration
+	var cut chan error // gets its error when all that was submitted is committed
+	for last := time.Now(); ; {
+		select {
+		case err := <-done:
+			return err
+		case err := <-cut:
+			return err
+		case <-late.C:
+			return fmt.Errorf("broker: did not stop within shutdown_timeout = %s", limit)
+		case now := <-sample.C:
+			tenant, busy := b.busyTenant()
+			if busy {
+				waited += now.Sub(last)
+			}
+			if last = now; waited > forTenants {
+				sample.Stop()
+				cut = make(chan error, 1)
+				final := store.Batch{Sync: true}
+				final.Submit(b.Store, func(error) {
+					cut <- fmt.Errorf("broker: stopped without waiting more than %s for the messages and wills of the tenant %q; "+
+						"nothing that was acknowledged is lost, and its wills are published after the restart or failover", forTenants, tenant)
+				})
+			}
+		}
 	}
+}
+
+// busyTenant returns a tenant whose packets, messages or wills are being processed.
+func (b *Broker) busyTenant() (mountpoint string, found bool) {
+	for mountpoint, a := range b.Tenants.All() {
+		if len(a.Processors) > 0 || a.WaitingWills.Load() > 0 || b.Router.IsRouting(mountpoint) {
+			return mountpoint, true
+		}
+	}
+	return "", false
 }
 
 // closeEngine closes all connections. It returns after limit even if some are still open, such as

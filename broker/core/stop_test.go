@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"fmt"
 	"log/slog"
 	"net"
 	"strings"
@@ -8,8 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/core"
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session/registry"
@@ -167,6 +172,63 @@ func TestStop_RetainedQoS2(t *testing.T) {
 			if m := b.Router.Retained().Get("", "state"); m == nil || string(m.Payload) != "on" {
 				t.Errorf("after %d commits: %+v is retained", commits, m)
 			}
+		}
+	})
+}
+
+// TestStop_TenantsWork: a tenant cannot prolong a stop, and the next run publishes the will that had to wait.
+func TestStop_TenantsWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := memstore.New()
+		start := func() *brokertest.Broker {
+			b := brokertest.Start(t, brokertest.Options{Store: disk, Network: brokertest.Pipes(), Set: []string{"listener.tcp.default.mountpoint=acme"}})
+			b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+			return b
+		}
+		b, lasting := start(), packet.Connect{ClientID: "watcher", HasSessionExpiry: true, SessionExpiry: 3600}
+		watcher, _ := b.Connect(lasting)
+		for i := range 100 { // so many that the will is queued
+			watcher.Subscribe(mqtt.AtLeastOnce, fmt.Sprintf("$share/%d/will", i))
+		}
+		b.Connect(packet.Connect{ClientID: "device", CleanStart: true, Will: &packet.Will{Topic: "will", QoS: mqtt.AtLeastOnce}})
+		costly := make(chan struct{})
+		defer close(costly)
+		b.Tenants.Of("acme").Wills.Go(func() { <-costly })
+		began := time.Now()
+		err := b.Host.Close()
+		b.Broker = nil
+		if err == nil || !strings.Contains(err.Error(), `tenant "acme"`) || time.Since(began) > 2*time.Second {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+		watcher, _ = start().Connect(lasting)
+		watcher.Take()
+	})
+}
+
+// TestEachByTenant: slow work for the clients of a tenant does not delay that for others.
+func TestEachByTenant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := modifier{register: map[string]*hook.RegisterResult{}}
+		for i := range 20 {
+			id := fmt.Sprint(i)
+			m.register[id] = &hook.RegisterResult{Key: &mqtt.SessionKey{Mountpoint: []string{"acme", "beta"}[i%2], ClientID: id}}
+		}
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{brokertest.Hooks("m", m)},
+			Set: []string{"plugins.m=on", "allow_anonymous=off"}})
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
+		for id := range m.register {
+			b.Connect(packet.Connect{ClientID: id, CleanStart: true})
+		}
+		began := time.Now()
+		b.Registry.EachByTenant(func(c *registry.Client) {
+			if c.Key().Mountpoint == "acme" {
+				timetest.Sleep(time.Second)
+			} else if time.Since(began) > 0 {
+				t.Errorf("%v has waited", c.Key())
+			}
+		})
+		if time.Since(began) != 10*time.Second {
+			t.Errorf("it has returned after %v", time.Since(began))
 		}
 	})
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
-	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/internal/local"
@@ -245,8 +244,8 @@ func (c *Commands) empty(ctx context.Context, force bool) error {
 	for round, unmoved := 0, ""; ; round++ {
 		var names []string
 		n.Registry.WithdrawCleanMembers()
+		c.Members.DisconnectAll()
 		n.Registry.Each(func(x *registry.Client) bool {
-			n.Registry.Disconnect(time.Now(), x.Key(), mqtt.UseAnotherServer, false)
 			if x.Persistent() {
 				names = append(names, format.SessionName(x.Key()))
 			}

@@ -333,6 +333,15 @@ func (r *Router) Routing(mountpoint string, f func()) {
 	f()
 }
 
+// IsRouting reports whether Barrier would wait for a mountpoint.
+func (r *Router) IsRouting(mountpoint string) bool {
+	if r.cluster == nil {
+		return false
+	}
+	s := r.cluster.sectionsOf(mountpoint)
+	return s.in[0].Load()+s.in[1].Load() > 0
+}
+
 func (n *cluster) sectionsOf(mountpoint string) *sections {
 	if mountpoint == "" {
 		return &n.sections

@@ -473,15 +473,7 @@ func (r *Registry) Disconnect(now time.Time, key mqtt.SessionKey, code mqtt.Reas
 // DisconnectAll closes the connections of all clients.
 func (r *Registry) DisconnectAll(now time.Time, code mqtt.ReasonCode) {
 	r.WithdrawCleanMembers()
-	r.Each(func(c *Client) bool {
-		c.Lock()
-		connected := c.conn != nil
-		c.Unlock()
-		if connected {
-			r.Disconnect(now, c.key, code, false)
-		}
-		return true
-	})
+	r.EachByTenant(func(c *Client) { r.Disconnect(now, c.key, code, false) })
 }
 
 // DisconnectClient closes the connection of that hook.Client. A newer connection of the same client

@@ -260,6 +260,26 @@ func (r *Registry) Each(f func(*Client) bool) {
 	}
 }
 
+// EachByTenant calls f for every client, and waits for all calls. Each tenant has its own goroutine, so f may do work whose duration
+// the tenant controls, such as a disconnect. Otherwise it is like Each.
+func (r *Registry) EachByTenant(f func(*Client)) {
+	groups := map[*tenancy.Account][]*Client{}
+	r.Each(func(c *Client) bool {
+		a := r.Tenants.Of(c.key.Mountpoint)
+		groups[a] = append(groups[a], c)
+		return true
+	})
+	var running sync.WaitGroup
+	for _, clients := range groups {
+		running.Go(func() {
+			for _, c := range clients {
+				f(c)
+			}
+		})
+	}
+	running.Wait()
+}
+
 // Len returns the number of clients, connected or not.
 func (r *Registry) Len() (n int) {
 	for i := range r.shard {

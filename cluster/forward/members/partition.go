@@ -108,10 +108,7 @@ func (m *Members) reach() {
 // DisconnectAll closes the connections of all clients, which may be connected to the quorum by now.
 func (m *Members) DisconnectAll() {
 	now, r := time.Now(), m.node.Registry
-	r.Each(func(x *registry.Client) bool {
-		r.Disconnect(now, x.Key(), mqtt.UseAnotherServer, false)
-		return true
-	})
+	r.EachByTenant(func(x *registry.Client) { r.Disconnect(now, x.Key(), mqtt.UseAnotherServer, false) })
 }
 
 // StepAside waits until the store cannot commit any more, and then closes the connections of persistent sessions, which
@@ -128,11 +125,10 @@ func (m *Members) StepAside() {
 		"err", n.Store.Refuses(false))
 	for again := true; again; again = n.Sleep(n.Context, time.Second) { // a registration may have been in progress
 		now := time.Now()
-		n.Registry.Each(func(x *registry.Client) bool {
+		n.Registry.EachByTenant(func(x *registry.Client) {
 			if x.Readiness() > mqtt.Offline && (x.Persistent() || x.HasStoredWill() || x.Tracked()) {
 				n.Registry.Disconnect(now, x.Key(), mqtt.UseAnotherServer, false)
 			}
-			return true
 		})
 	}
 }
