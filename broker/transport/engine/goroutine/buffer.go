@@ -3,7 +3,10 @@ package goroutine
 import (
 	"slices"
 	"sync"
+	"time"
 	"unsafe"
+
+	"github.com/lunemq/lunemq/broker/beat"
 )
 
 // Sizes of read buffers, in bytes.
@@ -48,6 +51,9 @@ type inbuf struct {
 	p    []byte
 	r    int
 	next int // size of the next buffer, larger while reads fill it
+
+	arrived int   // bytes since shrink
+	shrunk  int64 // beat.Stamp of that
 }
 
 // bytes returns the unconsumed bytes. They are valid until the next call.
@@ -78,7 +84,7 @@ func (b *inbuf) move(pools *pools, to []byte) {
 
 // added appends the n bytes that were read into room.
 func (b *inbuf) added(n int) {
-	b.p = b.p[:len(b.p)+n]
+	b.p, b.arrived = b.p[:len(b.p)+n], b.arrived+n
 	if len(b.p) == cap(b.p) {
 		b.next = min(2*cap(b.p), largeRead)
 	} else if len(b.p) <= cap(b.p)/4 {
@@ -99,10 +105,18 @@ func (b *inbuf) consume(pools *pools, n int) {
 	}
 }
 
+// busyGap is the longest time between two arrivals of input at a busy connection.
+const busyGap = 2 * time.Millisecond
+
 // shrink replaces a mostly empty buffer by a smaller one. It is called when there is no more input,
-// so that an idle connection uses little memory.
-func (b *inbuf) shrink(pools *pools) {
+// so that an idle connection uses little memory. A busy one waits with room for as much as it has just
+// received, up to most bytes, or its handler would get each TLS record in pieces.
+func (b *inbuf) shrink(pools *pools, now time.Time, most int) {
 	b.next = smallRead
+	if beat.Stamp(now)-b.shrunk < int64(busyGap) {
+		b.next = min(max(smallRead, b.arrived+1), most)
+	}
+	b.arrived, b.shrunk = 0, beat.Stamp(now)
 	if used := len(b.p) - b.r; used == 0 {
 		b.release(pools)
 	} else if 8*used < cap(b.p) {

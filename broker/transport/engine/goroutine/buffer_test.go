@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 )
@@ -37,7 +38,7 @@ func TestInbuf_AgainstSlice(t *testing.T) {
 				b.consume(&pools, n)
 				plain = plain[n:]
 			case 3:
-				b.shrink(&pools)
+				b.shrink(&pools, time.Now(), nextRead)
 				if limit := max(16*len(plain), smallRead); cap(b.p) > limit {
 					t.Fatalf("seed %d: %d bytes of room for %d", seed, cap(b.p), len(plain))
 				}
@@ -48,6 +49,35 @@ func TestInbuf_AgainstSlice(t *testing.T) {
 			if b.p == nil && len(plain) > 0 || len(plain) == 0 && cap(b.p) > largeRead {
 				t.Fatalf("seed %d: room of %d for %d bytes", seed, cap(b.p), len(plain))
 			}
+		}
+	}
+}
+
+// Only a busy connection waits with a larger buffer.
+func TestInbuf_Busy(t *testing.T) {
+	var pools pools
+	b, now := inbuf{next: smallRead}, time.Now()
+	for i, step := range []struct {
+		after             time.Duration
+		bytes, most, want int
+	}{
+		{0, 5000, nextRead, smallRead},
+		{time.Millisecond, 5000, nextRead, nextRead},
+		{time.Millisecond, 40_000, nextRead, nextRead},
+		{time.Millisecond, 5000, firstRead, firstRead},
+		{time.Millisecond, 100, nextRead, smallRead},
+		{time.Second, 5000, nextRead, smallRead},
+	} {
+		for left := step.bytes; left > 0; {
+			n := min(left, len(b.room(&pools)))
+			b.added(n)
+			b.consume(&pools, n)
+			left -= n
+		}
+		now = now.Add(step.after)
+		b.shrink(&pools, now, step.most)
+		if got := len(b.room(&pools)); got != step.want {
+			t.Errorf("step %d: room for %d bytes, want %d", i, got, step.want)
 		}
 	}
 }

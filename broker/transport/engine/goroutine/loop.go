@@ -119,14 +119,21 @@ func (c *conn) deadlineStale(until, now time.Time) bool {
 
 // read waits for input.
 func (c *conn) read() (step, time.Time) {
-	n, err := 0, c.readErr
+	n, full, err := 0, false, c.readErr
 	if err == nil {
-		n, err = c.fill()
+		n, full, err = c.fill()
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			err = nil // step handles the deadline
 		}
 	}
 	now := time.Now()
+	if !full {
+		most := nextRead
+		if c.grouped.Load() { // as with maxGroupSpool, its handler cannot measure that
+			most = firstRead
+		}
+		c.in.shrink(&c.server.pools, now, most)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reading = false
@@ -145,18 +152,15 @@ func (c *conn) read() (step, time.Time) {
 	return again, now
 }
 
-// fill reads once.
-func (c *conn) fill() (int, error) {
+// fill reads once. If the read was full, more input may be waiting.
+func (c *conn) fill() (n int, full bool, err error) {
 	room := c.in.room(&c.server.pools)
 	if h, limits := c.handler.(engine.ReadLimiter); limits && engine.GroupOf(c.handler) == nil {
 		room = room[:min(len(room), h.ReadLimit())]
 	}
-	n, err := c.nc.Read(room)
+	n, err = c.nc.Read(room)
 	c.in.added(n)
-	if n < len(room) {
-		c.in.shrink(&c.server.pools)
-	}
-	return n, err
+	return n, n == len(room), err
 }
 
 // finish waits until the output is sent, closes the connection and calls Closed.
