@@ -492,7 +492,8 @@ func (b *Broker) awaitStop(done <-chan error, limit, forTenants time.Duration) e
 			if busy {
 				waited += now.Sub(last)
 			}
-			if last = now; waited > forTenants {
+			last = now
+			if waited > forTenants {
 				sample.Stop()
 				cut = make(chan error, 1)
 				final := store.Batch{Sync: true}
