@@ -112,7 +112,9 @@ func (p *plugin) publish(w http.ResponseWriter, body *requestBody, own listener.
 	}
 	checked := cfg.Check || !broker.Core(active).Access.AllowAnonymous
 	bound := web.Mountpoint(r)
-	peer := broker.RequestOptions{Kind: "http", Mountpoint: cmp.Or(bound, string(cfg.Mountpoint)), Proven: cfg.Mode == "predefined"}
+	peer := broker.RequestOptions{Kind: "http", Mountpoint: cmp.Or(bound, string(cfg.Mountpoint))}
+	// The owner of another mountpoint could test guesses of the predefined password with users of its own.
+	peer.Proven = cfg.Mode == "predefined" && peer.Mountpoint == string(cfg.Mountpoint)
 	peer.From, _ = netip.ParseAddrPort(r.RemoteAddr)
 	if !checked {
 		peer.Hooks = func(plugins *hook.Chain) any { return unchecked{plugins} }

@@ -85,6 +85,24 @@ func TestTenantKey(t *testing.T) {
 	r.Says("audit show", "forbidden")
 }
 
+// TestTenantKey_PredefinedIdentity: the credentials of HTTP publish are never tried in a mountpoint other than their own.
+func TestTenantKey_PredefinedIdentity(t *testing.T) {
+	r := e2etest.ServeWithACL(t, "topic #\n", "http_modules=[vmq_http_pub]", "http_pub.mountpoint=beta", "http_pub.mqtt_auth.mode=predefined",
+		"http_pub.mqtt_auth.client_id=gate")
+	for mountpoint, want := range map[string]int{"beta": http.StatusOK, "acme": http.StatusBadRequest} { // the client_id is missing
+		q, _ := http.NewRequest(http.MethodPost, "http://"+r.Ready["http.default"]+"/restmqtt/api/v1/publish?topic=t&payload=x", nil)
+		q.Header.Set("X-Api-Key", strings.TrimSpace(r.Command("api-key", "create", "mountpoint="+mountpoint, "scope=httppub")))
+		resp, err := http.DefaultClient.Do(q)
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp.Body.Close()
+		if resp.StatusCode != want {
+			t.Errorf("%s: status %d, want %d", mountpoint, resp.StatusCode, want)
+		}
+	}
+}
+
 // TestTenant_CertificateAuthority: a tenant's listener takes users only from a cafile that it names itself, and doctor reports a shared CA.
 func TestTenant_CertificateAuthority(t *testing.T) {
 	ca := certtest.NewCA(t, "authority")
