@@ -10,6 +10,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/spool"
 )
 
 var (
@@ -65,8 +66,10 @@ func (p *plugin) show(c *admin.Call, n *broker.Node) admin.Table {
 		if only := c.Arg("name"); only != "" && only != name || s == nil && (x.Entries == 0 || confined) || confined && s.Mountpoint != mountpoint {
 			continue
 		}
-		var oldest any
-		if !x.Oldest.IsZero() {
+		var messages, bytes, oldest any = x.Entries, x.Bytes, nil
+		if confined && beginsElsewhere(logs[name], mountpoint) {
+			messages, bytes = nil, nil
+		} else if !x.Oldest.IsZero() {
 			oldest = x.Oldest.Truncate(time.Second)
 		}
 		use := p.usageOf(name, n)
@@ -78,11 +81,22 @@ func (p *plugin) show(c *admin.Call, n *broker.Node) admin.Table {
 			t.Rows = append(t.Rows, []any{n.Name(), name, "unused", nil, nil, x.Entries, x.Bytes, nil, oldest, nil, 0, use.gaps.Load(),
 				x.DroppedStore, lastError, lastErrorAt})
 		} else {
-			t.Rows = append(t.Rows, []any{n.Name(), name, "ok", strings.Join(s.Topics, ","), s.Mountpoint, x.Entries, x.Bytes, x.MaxBytes,
+			t.Rows = append(t.Rows, []any{n.Name(), name, "ok", strings.Join(s.Topics, ","), s.Mountpoint, messages, bytes, x.MaxBytes,
 				oldest, formatAge(s.MaxAge), use.readers.Used(), use.gaps.Load(), x.DroppedStore, lastError, lastErrorAt})
 		}
 	}
 	return t
+}
+
+// beginsElsewhere reports whether a stream may still have messages from when it belonged to another mountpoint. It may block for the disk.
+func beginsElsewhere(log *spool.Log, mountpoint string) bool {
+	return slices.ContainsFunc(log.Partitions(), func(p *spool.Partition) (foreign bool) {
+		_, err := p.Scan(0, func(e spool.Entry) bool {
+			foreign = e.Message.Mountpoint != mountpoint
+			return false
+		})
+		return foreign || err != nil
+	})
 }
 
 // formatAge returns a duration with the largest unit of the configuration that keeps it a whole number.

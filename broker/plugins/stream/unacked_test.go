@@ -92,8 +92,9 @@ func TestStuckPositionIsReported(t *testing.T) {
 		if got := b.Admin("stream show"); !strings.Contains(got, "a/big with 5 bytes") || metricValue(b, "stream_stuck") != 1 {
 			t.Error(got)
 		}
+		year := fmt.Sprint(time.Now().Year()) // of the oldest message
 		b.Set("stream.s.mountpoint=beta")
-		if got := b.Admin("stream show --mountpoint=beta"); !strings.Contains(got, "beta") || strings.Contains(got, "a/big") {
+		if got := b.Admin("stream show --mountpoint=beta"); !strings.Contains(got, "beta") || strings.Contains(got, "a/big") || strings.Contains(got, year) {
 			t.Errorf("the stream's next mountpoint sees:\n%s", got)
 		}
 	})
