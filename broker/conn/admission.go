@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
@@ -13,12 +14,13 @@ import (
 type Admission struct {
 	opened <-chan struct{}
 	open   func()
+	blank  func() bool
 }
 
-// NewAdmission returns a closed Admission.
-func NewAdmission() *Admission {
+// NewAdmission returns a closed Admission. blank is shared.Replica.Blank.
+func NewAdmission(blank func() bool) *Admission {
 	c := make(chan struct{})
-	return &Admission{c, sync.OnceFunc(func() { close(c) })}
+	return &Admission{c, sync.OnceFunc(func() { close(c) }), blank}
 }
 
 // Open lets all logins proceed.
@@ -53,6 +55,12 @@ func (a *Admission) Wait(ctx context.Context) error {
 		return ctx.Err()
 	}
 }
+
+// knowsTenants reports whether the node can tell which mountpoints are tenants. It may have been opened without any records.
+func (a *Admission) knowsTenants() bool { return a == nil || !a.blank() }
+
+var tenantsUnknown = hook.Verdict{Decision: hook.Deny, Outage: hook.ClusterOutage, Reason: "this node has not received the cluster's shared " +
+	"records yet, so it cannot tell whether the listener's mountpoint is a tenant; start the other nodes"}
 
 // admissionPoll is the time between two checks whether a client that waits for the Admission has left.
 const admissionPoll = 200 * time.Millisecond

@@ -128,6 +128,9 @@ func (s *Server) needsAuth(d *Listener, chain *hook.Chain, c *hook.Client) bool 
 // plugin can check the user name, the client becomes anonymous.
 func (s *Server) MayRegister(ctx context.Context, d *Listener, chain *hook.Chain,
 	q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	if q.Client.Key.Mountpoint != "" && !d.InProcess && !s.Admission.knowsTenants() {
+		return tenantsUnknown, nil
+	}
 	if option := q.Client.Through().Unbound; option != "" && s.Tenants.Of(d.Mountpoint) != nil {
 		return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, Reason: fmt.Sprintf(
 			"the user name comes from a certificate whose CA is not bound to the tenant %q; use a CA of this tenant alone, and set listener.%s.%s", d.Mountpoint, d.Info.Name, option)}, nil

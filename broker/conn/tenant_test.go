@@ -19,6 +19,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/conn"
+	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/backoff"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
@@ -589,4 +590,23 @@ func TestTenant_RevokedSessionEndsInItsTurn(t *testing.T) {
 		}
 		brokertest.Eventually(t, func() bool { return b.Registry.Get(cl.Key()) == nil })
 	})
+}
+
+// TestTenant_UnknownWithoutRecords: the listener might be a tenant's, which would not admit the client.
+func TestTenant_UnknownWithoutRecords(t *testing.T) {
+	for mountpoint, admitted := range map[string]bool{"acme": false, "off": true} {
+		synctest.Test(t, func(t *testing.T) {
+			var known atomic.Bool
+			b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Set: []string{"listener.tcp.default.mountpoint=" + mountpoint},
+				Prepare: func(b *core.Broker) {
+					b.Server.Admission = conn.NewAdmission(func() bool { return !known.Load() })
+					b.Server.Admission.Open()
+				}})
+			if _, ack := b.TryConnect(packet.Connect{ClientID: "c", CleanStart: true}); (ack != nil) != admitted {
+				t.Errorf("%s: got %+v", mountpoint, ack)
+			}
+			known.Store(true)
+			b.Connect(packet.Connect{ClientID: "d", CleanStart: true})
+		})
+	}
 }

@@ -15,7 +15,7 @@ import (
 // One that still waits does not delay the stop.
 func TestAdmission(t *testing.T) {
 	start := func() (*brokertest.Broker, *brokertest.Client) {
-		b := brokertest.Start(t, brokertest.Options{Prepare: func(b *core.Broker) { b.Server.Admission = conn.NewAdmission() }})
+		b := brokertest.Start(t, brokertest.Options{Prepare: func(b *core.Broker) { b.Server.Admission = conn.NewAdmission(func() bool { return false }) }})
 		c := brokertest.NewClient(t, b.Dial(), mqtt.V5)
 		c.Send(&packet.Connect{Version: mqtt.V5, ClientID: "early", CleanStart: true})
 		c.Silent(50 * time.Millisecond)

@@ -246,7 +246,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.Server.Registry, b.Router.Postpone = b.Registry, b.Registry.Postpone
 	b.Server.ChargeTo(b.Ledger)
 	if p.Shared != nil && p.Shared.Clustered() {
-		b.Server.Admission = conn.NewAdmission()
+		b.Server.Admission = conn.NewAdmission(p.Shared.Blank)
 	}
 	b.Listeners = &Listeners{log: p.Log, alarms: p.Alarms, metrics: metrics, engine: p.Engine, server: b.Server,
 		sockets: p.Sockets, parse: p.ParseListeners, hostNames: b.HostNames, config: &b.config, chain: &b.chain,

@@ -16,6 +16,7 @@ type Replica struct {
 	current atomic.Pointer[state]
 	cluster atomic.Pointer[Sync] // nil = a standalone broker
 	member  atomic.Bool          // see ExpectCluster
+	joined  atomic.Bool          // see Blank
 	turns   turns                // of transactions on this node
 	fs      FS
 
@@ -53,6 +54,7 @@ func OpenFS(files FS, path string) (*Replica, error) {
 	s, size, err := readFile(files, path)
 	if err == nil {
 		r.current.Store(s)
+		r.joined.Store(s.member != "")
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -65,6 +67,10 @@ func (r *Replica) ExpectCluster() { r.member.Store(true) }
 
 // Clustered reports whether ExpectCluster or Join was called.
 func (r *Replica) Clustered() bool { return r.member.Load() }
+
+// Blank reports whether the replica is Clustered, but has never had the records of a cluster: it is new, or its file was lost or
+// restored. Until a quorum has answered, the absence of a record then means nothing. It does not block.
+func (r *Replica) Blank() bool { return r.member.Load() && !r.joined.Load() }
 
 // Close waits for a change that is being stored, and makes later ones fail. Records can still be read.
 func (r *Replica) Close() {

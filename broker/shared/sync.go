@@ -247,6 +247,11 @@ func (s *Sync) prepare(ctx context.Context) (h head, err error) {
 // follow pulls from the members until the replica includes h, and reports whether all have answered. With hurry a quorum
 // is enough. If the head has to be reset, it does so and returns errConflict.
 func (s *Sync) follow(ctx context.Context, h head, wait time.Duration, hurry bool) (all bool, err error) {
+	defer func() {
+		if err == nil {
+			s.replica.joined.Store(true)
+		}
+	}()
 	if err := s.observe(h); err != nil {
 		return false, err
 	}

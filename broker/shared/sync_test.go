@@ -475,3 +475,30 @@ func BenchmarkMillion(b *testing.B) {
 		}
 	}
 }
+
+// TestSync_Blank: a replica without a past is blank until a quorum has answered, and then also after a restart.
+func TestSync_Blank(t *testing.T) {
+	simulate(t, "abc", func(t *testing.T, n *network) {
+		apply(t, n.nodes["a"].Collection, "x=1")
+		n.isolate("c", errCut)
+		path := filepath.Join(t.TempDir(), "records")
+		start := func() *Replica {
+			r, err := Open(path)
+			must(t, err)
+			n.start("c", "c", r)
+			return r
+		}
+		r := start()
+		if err := n.nodes["c"].sync.CatchUp(t.Context()); err == nil || !r.Blank() {
+			t.Fatalf("alone: blank %v, error %v", r.Blank(), err)
+		}
+		n.isolate("c", nil)
+		if must(t, n.nodes["c"].sync.CatchUp(t.Context())); r.Blank() {
+			t.Error("it is blank after catching up")
+		}
+		n.isolate("c", errCut)
+		if start().Blank() {
+			t.Error("it is blank after a restart")
+		}
+	})
+}
