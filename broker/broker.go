@@ -333,12 +333,18 @@ func (b *Broker) shutDown() error {
 	b.log.Info("lunemq stopping")
 	b.core.Alarms.Freeze()
 	b.plugins.beginClose()
-	err := b.core.Stop(Core(b.Config()).ShutdownTimeout)
-	b.admin.Wait()
+	limit := Core(b.Config()).ShutdownTimeout
+	err := b.core.Stop(limit)
 	if err != nil && !errors.Is(err, store.ErrFenced) {
 		b.log.Error("shutdown was not clean", "err", err)
 		return err
 	}
+	ctx, served := b.core.WithTenantLimit(context.Background(), limit) // a request may still be routing a tenant's message
+	go func() {
+		b.admin.Wait()
+		served()
+	}()
+	<-ctx.Done()
 	b.log.Info("lunemq stopped")
 	return nil
 }

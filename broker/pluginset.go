@@ -160,8 +160,11 @@ func (s *pluginSet) endClose() {
 
 // stopLocked stops the selected plugins that run, the last one first.
 func (s *pluginSet) stopLocked(selected func(Plugin) bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), s.broker.core.Config().ShutdownTimeout)
+	limit := s.broker.core.Config().ShutdownTimeout
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
+	ctx, release := s.broker.core.WithTenantLimit(ctx, limit)
+	defer release()
 	for _, h := range slices.Backward(s.hosts) {
 		if h.run.Load() != nil && selected(h.plugin) {
 			h.stop(ctx)

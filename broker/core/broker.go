@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,6 +23,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/session/registry"
@@ -403,24 +405,25 @@ func (b *Broker) storeProblems() (why []string) {
 const maxLinger = time.Second
 
 // Stop ends the broker. It closes the listeners, disconnects clients with ServerShuttingDown, and
-// commits persistent data. After limit it returns an error if work is left, and earlier if that is a tenant's (see awaitStop). Clients
+// commits persistent data. After limit it returns an error if work is left, and earlier if that is a tenant's (see WithTenantLimit). Clients
 // that do not close their side take at most a quarter of limit.
 //
 // Spec: MQTT 5.0 §3.14 (0x8B).
 func (b *Broker) Stop(limit time.Duration) error {
-	return b.stop(limit, limit/tenantStopShare, func(now time.Time) { b.Registry.DisconnectAll(now, mqtt.ServerShuttingDown) })
+	ctx, cancel := b.WithTenantLimit(context.Background(), limit)
+	defer cancel()
+	return b.stop(ctx, limit, func(now time.Time) { b.Registry.DisconnectAll(now, mqtt.ServerShuttingDown) })
 }
 
 // Abandon ends the broker as a crash would, but within limit and with all its goroutines. Connections
 // close without a DISCONNECT, no will is published for that, and the store keeps their sessions as they
 // are: the next broker on that store resumes them and publishes the wills that are due.
 func (b *Broker) Abandon(limit time.Duration) error {
-	return b.stop(limit, limit, func(time.Time) { b.Registry.Abandon() })
+	return b.stop(context.Background(), limit, func(time.Time) { b.Registry.Abandon() })
 }
 
-// stop implements Stop and Abandon. end is called once no client can connect any longer. forTenants is the part of limit that the
-// work of tenants may take.
-func (b *Broker) stop(limit, forTenants time.Duration, end func(now time.Time)) error {
+// stop implements Stop and Abandon. end is called once no client can connect any longer.
+func (b *Broker) stop(ctx context.Context, limit time.Duration, end func(now time.Time)) error {
 	b.Stage("stopping")
 	b.ready.Store(false)
 	b.start.fail(errShutdown)
@@ -449,7 +452,11 @@ func (b *Broker) stop(limit, forTenants time.Duration, end func(now time.Time)) 
 			b.Drained()
 		}
 		b.finishing.Wait()
-		b.Registry.Lifecycle.Close(limit / 4)
+		forEvents := limit / 4
+		if len(b.Tenants.All()) > 0 {
+			forEvents = limit / tenantStopShare
+		}
+		b.Registry.Lifecycle.Close(forEvents)
 		b.drops.flush()
 		if b.Cluster != nil {
 			b.Cluster.Close()
@@ -461,48 +468,51 @@ func (b *Broker) stop(limit, forTenants time.Duration, end func(now time.Time)) 
 		}
 		done <- err
 	}()
-	return b.awaitStop(done, limit, forTenants)
+	return b.awaitStop(ctx, done, limit)
 }
 
-// A tenant decides how long its messages and wills take, and no tenant is served until the node has restarted or failed over. So a
-// stop waits for the work of tenants for one tenantStopShare of its limit, measured in samples.
+// A tenant decides how long its messages and wills take, and no tenant is served until the node has restarted or failed over. So each
+// phase of a stop waits for the work of tenants for one tenantStopShare of its limit, measured in samples.
 const (
 	tenantStopShare  = 8
 	tenantStopSample = 20 * time.Millisecond
 )
 
-// awaitStop returns the result of a stop, or an error if that takes too long. The process must then exit: as after a crash, the
-// store has all acknowledged messages and the wills that are not published yet.
-func (b *Broker) awaitStop(done <-chan error, limit, forTenants time.Duration) error {
-	late, sample := time.NewTimer(limit), time.NewTicker(tenantStopSample)
-	defer late.Stop()
-	defer sample.Stop()
-	var waited time.Duration
-	var cut chan error // gets its error when all that was submitted is committed
-	for last := time.Now(); ; {
-		select {
-		case err := <-done:
-			return err
-		case err := <-cut:
-			return err
-		case <-late.C:
-			return fmt.Errorf("broker: did not stop within shutdown_timeout = %s", limit)
-		case now := <-sample.C:
+// WithTenantLimit returns the context for a phase of a stop with a limit. It ends when tenants have been busy for their part of that;
+// its cause then names one.
+func (b *Broker) WithTenantLimit(parent context.Context, limit time.Duration) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(parent)
+	go func() {
+		var waited time.Duration
+		for last := time.Now(); retry.Sleep(ctx, tenantStopSample); last = time.Now() {
 			tenant, busy := b.busyTenant()
 			if busy {
-				waited += now.Sub(last)
+				waited += time.Since(last)
 			}
-			last = now
-			if waited > forTenants {
-				sample.Stop()
-				cut = make(chan error, 1)
-				final := store.Batch{Sync: true}
-				final.Submit(b.Store, func(error) {
-					cut <- fmt.Errorf("broker: stopped without waiting more than %s for the messages and wills of the tenant %q; "+
-						"nothing that was acknowledged is lost, and its wills are published after the restart or failover", forTenants, tenant)
-				})
+			if waited > limit/tenantStopShare {
+				cancel(fmt.Errorf("broker: stopped without waiting more than %s for the messages and wills of the tenant %q; nothing that was "+
+					"acknowledged is lost, and its wills are published after the restart or failover", limit/tenantStopShare, tenant))
 			}
 		}
+	}()
+	return ctx, func() { cancel(nil) }
+}
+
+// awaitStop returns the result of a stop, or an error after limit or when ctx ends. The process must then exit: as after a crash, the
+// store has all acknowledged messages and the wills that are not published yet.
+func (b *Broker) awaitStop(ctx context.Context, done <-chan error, limit time.Duration) error {
+	late, committed := time.After(limit), make(chan error, 1)
+	defer context.AfterFunc(ctx, func() {
+		final := store.Batch{Sync: true}
+		final.Submit(b.Store, func(error) { committed <- context.Cause(ctx) })
+	})()
+	select {
+	case err := <-done:
+		return err
+	case err := <-committed:
+		return err
+	case <-late:
+		return fmt.Errorf("broker: did not stop within shutdown_timeout = %s", limit)
 	}
 }
 

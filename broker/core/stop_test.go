@@ -17,7 +17,9 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/memstore"
 	"github.com/lunemq/lunemq/broker/transport/engine"
 )
@@ -231,4 +233,33 @@ func TestEachByTenant(t *testing.T) {
 			t.Errorf("it has returned after %v", time.Since(began))
 		}
 	})
+}
+
+// TestStop_TenantsMessage: the same for a message that is being routed, also without a cluster.
+func TestStop_TenantsMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes()})
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+		costly := stuckSubscriber{done: make(chan struct{})}
+		defer close(costly.done)
+		b.Router.Subscribe("acme", mqtt.Subscription{Filter: "t"}, costly, false)
+		r := b.Router
+		b.Go(func() { r.Publish(time.Now(), &mqtt.Message{Mountpoint: "acme", Topic: "t"}, new(router.Batch)) })
+		began := time.Now()
+		err := b.Host.Close()
+		b.Broker = nil
+		if err == nil || !strings.Contains(err.Error(), `tenant "acme"`) || time.Since(began) > 2*time.Second {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
+}
+
+type stuckSubscriber struct {
+	router.Subscriber
+	done chan struct{}
+}
+
+func (s stuckSubscriber) Deliver(time.Time, *packet.Burst, mqtt.Delivery, mqtt.Readiness, *store.Batch) (int, bool) {
+	<-s.done
+	return 1, false
 }

@@ -61,6 +61,9 @@ func (e *FullError) Error() string {
 // that is the member whose turn it is. Otherwise m must be the next message that is published with b, alone; no queue of this node
 // then drops it for lack of room.
 func (r *Router) Admit(m *mqtt.Message, b *Batch) error {
+	if m.Mountpoint != "" { // for IsRouting
+		defer r.routing.enter(m.Mountpoint).leave()
+	}
 	r.match(m, b)
 	others, forwarded := 0, map[Subscriber]int{}
 	check := func(s Subscriber, d mqtt.Delivery) error {

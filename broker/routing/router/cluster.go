@@ -34,15 +34,13 @@ type cluster struct {
 	announcer Announcer
 	retained  Replicator
 	ids       atomic.Uint64 // last message identifier
-	sections  sections      // of the default mountpoint
-	named     sync.Map      // of *sections, by mountpoint, because a tenant decides how long its own last; none is removed
 	removals  removals
 }
 
 // Join makes the router a part of a cluster. Messages get identifiers above lastID, which no other
 // incarnation and no other node may use. It must be called before the first client connects.
 func (r *Router) Join(a Announcer, retained Replicator, lastID uint64) {
-	r.cluster = &cluster{announcer: a, retained: retained, sections: sections{waits: make(chan struct{}, 1)}}
+	r.cluster = &cluster{announcer: a, retained: retained}
 	r.cluster.ids.Store(lastID)
 	r.cluster.removals.filters, r.cluster.removals.pending = subtrie.NewHandle[*removal](), map[*mqtt.Ticket]*removal{}
 }
@@ -204,7 +202,7 @@ func (r *Router) Receive(now time.Time, m *mqtt.Message, share *mqtt.Share, from
 	if share == nil {
 		return r.ReceiveBurst(now, packet.Single(m), b)
 	}
-	defer r.cluster.enter(m.Mountpoint).leave()
+	defer r.routing.enter(m.Mountpoint).leave()
 	if deliveries = r.receiveShared(now, m, share, from, hops, b); deliveries == 0 {
 		r.awaitRemovals(m, b)
 	}
@@ -215,7 +213,7 @@ func (r *Router) Receive(now time.Time, m *mqtt.Message, share *mqtt.Share, from
 // ReceiveBurst delivers the messages of a burst from another node to all subscribers of this one. It
 // returns the number of deliveries.
 func (r *Router) ReceiveBurst(now time.Time, burst *packet.Burst, b *Batch) (deliveries int) {
-	defer r.cluster.enter(burst.Template.Mountpoint).leave()
+	defer r.routing.enter(burst.Template.Mountpoint).leave()
 	r.matchLocal(burst.Template, b)
 	burst.Shared = len(b.result.Plain) > 1
 	deliveries = r.plain(now, burst, b)
@@ -314,11 +312,11 @@ func (r *Router) Barrier(mountpoints ...string) (lastID uint64) {
 	}
 	lastID = r.cluster.ids.Load() // a message that gets one during the wait is not waited for
 	for _, mountpoint := range mountpoints {
-		r.cluster.sectionsOf(mountpoint).wait()
+		r.routing.of(mountpoint).wait()
 	}
 	if len(mountpoints) == 0 {
-		r.cluster.sections.wait()
-		for _, s := range r.cluster.named.Range {
+		r.routing.unnamed.wait()
+		for _, s := range r.routing.named.Range {
 			s.(*sections).wait()
 		}
 	}
@@ -328,33 +326,39 @@ func (r *Router) Barrier(mountpoints ...string) (lastID uint64) {
 // Routing calls f, for which Barrier waits as for a message of a mountpoint that is being routed. Calls may nest. f must not wait for a commit.
 func (r *Router) Routing(mountpoint string, f func()) {
 	if r.cluster != nil {
-		defer r.cluster.enter(mountpoint).leave()
+		defer r.routing.enter(mountpoint).leave()
 	}
 	f()
 }
 
-// IsRouting reports whether Barrier would wait for a mountpoint.
+// IsRouting reports whether a message of a mountpoint other than the default one is being routed.
 func (r *Router) IsRouting(mountpoint string) bool {
-	if r.cluster == nil {
-		return false
-	}
-	s := r.cluster.sectionsOf(mountpoint)
+	s := r.routing.of(mountpoint)
 	return s.in[0].Load()+s.in[1].Load() > 0
 }
 
-func (n *cluster) sectionsOf(mountpoint string) *sections {
+// hasSections reports whether the routing of a mountpoint's messages is a section. Without a cluster, only IsRouting needs that.
+func (r *Router) hasSections(mountpoint string) bool { return r.cluster != nil || mountpoint != "" }
+
+// routing has the sections of each mountpoint, because a tenant decides how long its own last. Safe for concurrent use.
+type routing struct {
+	unnamed sections // of the default mountpoint
+	named   sync.Map // of *sections; none is removed
+}
+
+func (x *routing) of(mountpoint string) *sections {
 	if mountpoint == "" {
-		return &n.sections
+		return &x.unnamed
 	}
-	s, found := n.named.Load(mountpoint)
+	s, found := x.named.Load(mountpoint)
 	if !found {
-		s, _ = n.named.LoadOrStore(strings.Clone(mountpoint), &sections{waits: make(chan struct{}, 1)})
+		s, _ = x.named.LoadOrStore(strings.Clone(mountpoint), &sections{waits: make(chan struct{}, 1)})
 	}
 	return s.(*sections)
 }
 
 // enter begins an operation for which Barrier waits.
-func (n *cluster) enter(mountpoint string) section { return n.sectionsOf(mountpoint).enter() }
+func (x *routing) enter(mountpoint string) section { return x.of(mountpoint).enter() }
 
 // sections counts running operations, so that wait can wait for those that have begun before
 // (sleepable read-copy update, McKenney 2006). Safe for concurrent use.

@@ -77,8 +77,10 @@ func (r *Router) Publish(now time.Time, m *mqtt.Message, b *Batch) (deliveries i
 //
 // Spec: MQTT 5.0 §3.3.4 [MQTT-3.3.4-2].
 func (r *Router) PublishBurst(now time.Time, burst *packet.Burst, b *Batch) (deliveries int) {
+	if r.hasSections(burst.Template.Mountpoint) {
+		defer r.routing.enter(burst.Template.Mountpoint).leave()
+	}
 	if r.cluster != nil { // before the taps, whose copies of the messages are also those of the subscribers
-		defer r.cluster.enter(burst.Template.Mountpoint).leave()
 		r.cluster.setID(burst) // after enter, so that Barrier waits for all messages that have one
 	}
 	tapped := 0

@@ -38,8 +38,8 @@ type redistribution struct {
 // Spec: MQTT 5.0 §4.8.2.
 func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber, postpone Postpone,
 	items []mqtt.Queued, b *store.Batch) (left []mqtt.Queued, flush []Subscriber) {
-	if r.cluster != nil {
-		defer r.cluster.enter(mountpoint).leave()
+	if r.hasSections(mountpoint) {
+		defer r.routing.enter(mountpoint).leave()
 	}
 	groups, permanently := map[mqtt.Share]*redistribution{}, postpone != nil
 	for _, it := range items {

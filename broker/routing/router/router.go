@@ -52,6 +52,7 @@ type Router struct {
 	cluster    *cluster                   // nil without other nodes
 	taps       atomic.Pointer[tapTable]   // nil = none
 	fullNodes  fullNodes
+	routing    routing
 }
 
 // New returns an empty router. With each, a message that matches several subscriptions of a session
@@ -59,6 +60,7 @@ type Router struct {
 // messages, see retain.Store.Limit; nil is unlimited.
 func New(m *metric.Broker, each bool, room func() int64) *Router {
 	r := &Router{subs: subtrie.NewHandle[Subscriber](), retained: retain.New(), metrics: m, each: each}
+	r.routing.unnamed.waits = make(chan struct{}, 1)
 	r.retained.Limit(room)
 	return r
 }
