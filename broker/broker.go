@@ -61,17 +61,18 @@ type Broker struct {
 	timeSlices sync.Map // *timeslice.Group by mountpoint
 
 	// These fields are set by Start.
-	log        *logging.Log
-	core       *core.Broker
-	plugins    pluginSet
-	records    *records.Records
-	keys       *admin.Keys
-	admin      *adminserver.Server
-	registry   *admin.Registry
-	disk       store.Store // a *pebblestore.Store (see TestPlugins_CompileLittle); nil = sessions are kept in memory only
-	crashedPID string      // process ID of the previous broker if it was killed or has crashed
-	addresses  []string
-	cleanups   []func() // called in reverse order after the stop
+	log           *logging.Log
+	core          *core.Broker
+	plugins       pluginSet
+	records       *records.Records
+	keys          *admin.Keys
+	admin         *adminserver.Server
+	registry      *admin.Registry
+	disk          store.Store // a *pebblestore.Store (see TestPlugins_CompileLittle); nil = sessions are kept in memory only
+	crashedPID    string      // process ID of the previous broker if it was killed or has crashed
+	addresses     []string
+	cleanups      []func() // called in reverse order after the stop
+	requestsEnded sync.Once
 }
 
 // Options connect a broker with its process. The zero value suits a broker inside another program.
@@ -85,6 +86,9 @@ type Options struct {
 	// TuneGC lets the broker adapt the garbage collector of the whole process to its load and to memory_limit. It also lowers
 	// GOMAXPROCS to one for each 64 MB of that limit.
 	TuneGC bool
+	// Exits promises that the process exits after Close. That may then return while the work of a tenant, plugins and the store
+	// still run, so that no tenant can delay a restart.
+	Exits bool
 	// Reloading, if set, is called when a reload of the configuration begins. done is called at its end, with Status.
 	Reloading func() (done func(status string))
 }
@@ -333,20 +337,30 @@ func (b *Broker) shutDown() error {
 	b.log.Info("lunemq stopping")
 	b.core.Alarms.Freeze()
 	b.plugins.beginClose()
-	limit := Core(b.Config()).ShutdownTimeout
-	err := b.core.Stop(limit)
+	err := b.core.Stop(Core(b.Config()).ShutdownTimeout)
+	if errors.Is(err, core.ErrTenantBusy) {
+		b.log.Warn("lunemq stopped early; stored wills are published after the restart or failover", "reason", err)
+		return nil
+	}
+	b.awaitRequests()
 	if err != nil && !errors.Is(err, store.ErrFenced) {
 		b.log.Error("shutdown was not clean", "err", err)
 		return err
 	}
-	ctx, served := b.core.WithTenantLimit(context.Background(), limit) // a request may still be routing a tenant's message
-	go func() {
-		b.admin.Wait()
-		served()
-	}()
-	<-ctx.Done()
 	b.log.Info("lunemq stopped")
 	return nil
+}
+
+// awaitRequests waits for the admin socket and the HTTP listeners, once. A request may still be routing a tenant's message.
+func (b *Broker) awaitRequests() {
+	b.requestsEnded.Do(func() {
+		ctx, served := b.core.WithTenantLimit(context.Background(), Core(b.Config()).ShutdownTimeout)
+		go func() {
+			b.admin.Wait()
+			served()
+		}()
+		<-ctx.Done()
+	})
 }
 
 // onClose adds a function that is called after the stop, before those that were added earlier.

@@ -37,7 +37,7 @@ type Plugin interface {
 	Start(ctx context.Context, host *Host) error
 	// Stop stops the plugin, which may be started again later. Calls of its hooks may still be running.
 	// The configuration cannot change until Stop returns, so slow work belongs in Host.Go. ctx ends after
-	// shutdown_timeout. An error is logged.
+	// shutdown_timeout, or earlier as Options.Exits describes. An error is logged.
 	Stop(ctx context.Context) error
 }
 

@@ -163,8 +163,11 @@ func (s *pluginSet) stopLocked(selected func(Plugin) bool) {
 	limit := s.broker.core.Config().ShutdownTimeout
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	ctx, release := s.broker.core.WithTenantLimit(ctx, limit)
-	defer release()
+	if s.closing {
+		var release func()
+		ctx, release = s.broker.core.WithTenantLimit(ctx, limit)
+		defer release()
+	}
 	for _, h := range slices.Backward(s.hosts) {
 		if h.run.Load() != nil && selected(h.plugin) {
 			h.stop(ctx)

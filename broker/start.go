@@ -206,7 +206,7 @@ func (b *Broker) assemble(parts core.Parts) error {
 		_ = parts.Store.Close()
 		return err
 	}
-	b.core, b.plugins.broker, c.Drained = c, b, b.plugins.endClose
+	b.core, b.plugins.broker, c.Drained, c.Exits = c, b, b.plugins.endClose, b.options.Exits
 	b.admin.Audit.Open(c.Ledger)
 	b.log.LimitTenants(logs.Tenants{
 		Has: func(mountpoint string) bool { return c.Server.Tenants.Of(mountpoint) != nil },
@@ -275,7 +275,7 @@ func (b *Broker) openAdmin(cfg *core.Config) (addresses []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	b.onClose(b.admin.Wait) // also if the start is interrupted: a command may have caused that
+	b.onClose(b.awaitRequests) // also if the start is interrupted: a command may have caused that
 	return b.admin.Open(b.ctx, b.core, socket, r)
 }
 

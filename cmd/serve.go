@@ -32,7 +32,7 @@ func serve(ctx context.Context, p process, o options) int {
 		fmt.Fprintln(p.stderr, "lunemq:", err)
 	}
 	defer manager.Close()
-	b, err := p.program.New(res, broker.Options{Stdout: p.stdout, Stderr: p.stderr, Sockets: manager, TuneGC: true,
+	b, err := p.program.New(res, broker.Options{Stdout: p.stdout, Stderr: p.stderr, Sockets: manager, TuneGC: true, Exits: p.exit != nil,
 		Reloading: func() func(string) {
 			manager.Reloading()
 			return manager.Ready

@@ -56,11 +56,13 @@ func (a *Admission) Wait(ctx context.Context) error {
 	}
 }
 
-// knowsTenants reports whether the node can tell which mountpoints are tenants. It may have been opened without any records.
-func (a *Admission) knowsTenants() bool { return a == nil || !a.blank() }
+// knowsTenant reports whether the node can tell if a client belongs to a tenant. The Admission may have been opened without any records.
+func (s *Server) knowsTenant(d *Listener, c *hook.Client) bool {
+	return c.Key.Mountpoint == "" || d.InProcess || s.Admission == nil || !s.Admission.blank()
+}
 
 var tenantsUnknown = hook.Verdict{Decision: hook.Deny, Outage: hook.ClusterOutage, Reason: "this node has not received the cluster's shared " +
-	"records yet, so it cannot tell whether the listener's mountpoint is a tenant; start the other nodes"}
+	"records yet, so it cannot tell whether the client's mountpoint is a tenant; start the other nodes"}
 
 // admissionPoll is the time between two checks whether a client that waits for the Admission has left.
 const admissionPoll = 200 * time.Millisecond

@@ -128,7 +128,7 @@ func (s *Server) needsAuth(d *Listener, chain *hook.Chain, c *hook.Client) bool 
 // plugin can check the user name, the client becomes anonymous.
 func (s *Server) MayRegister(ctx context.Context, d *Listener, chain *hook.Chain,
 	q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
-	if q.Client.Key.Mountpoint != "" && !d.InProcess && !s.Admission.knowsTenants() {
+	if !s.knowsTenant(d, q.Client) {
 		return tenantsUnknown, nil
 	}
 	if option := q.Client.Through().Unbound; option != "" && s.Tenants.Of(d.Mountpoint) != nil {
@@ -192,6 +192,9 @@ func (s *Server) checkAccepted(d *Listener, c *hook.Client, v hook.Verdict,
 		if mod.Key != nil && !d.InProcess && s.IsReserved(accepted.Key) {
 			return reservedID, nil
 		}
+	}
+	if !s.knowsTenant(d, accepted) {
+		return tenantsUnknown, nil
 	}
 	if refusal := s.admits(d, accepted); refusal.Decision != hook.OK {
 		return refusal, nil

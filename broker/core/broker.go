@@ -94,6 +94,8 @@ type Broker struct {
 	// Drained is called by Stop and Abandon after the last client has gone, while the store is still open.
 	// Set it before Open; it may be nil.
 	Drained func()
+	// Exits is set if the process exits after Stop, which may then fail with ErrTenantBusy.
+	Exits bool
 
 	shared         *shared.Replica
 	alarmNames     []alarm.Name
@@ -478,9 +480,15 @@ const (
 	tenantStopSample = 20 * time.Millisecond
 )
 
-// WithTenantLimit returns the context for a phase of a stop with a limit. It ends when tenants have been busy for their part of that;
-// its cause then names one.
+// ErrTenantBusy is the result of a Stop that has committed the store, but not closed it.
+var ErrTenantBusy = errors.New("the messages or wills of a tenant take too long")
+
+// WithTenantLimit returns the context for a phase of a stop with a limit. If Exits is set, it ends when tenants have been busy for
+// their part of that; its cause then wraps ErrTenantBusy.
 func (b *Broker) WithTenantLimit(parent context.Context, limit time.Duration) (context.Context, func()) {
+	if !b.Exits {
+		return context.WithCancel(parent)
+	}
 	ctx, cancel := context.WithCancelCause(parent)
 	go func() {
 		var waited time.Duration
@@ -490,8 +498,7 @@ func (b *Broker) WithTenantLimit(parent context.Context, limit time.Duration) (c
 				waited += time.Since(last)
 			}
 			if waited > limit/tenantStopShare {
-				cancel(fmt.Errorf("broker: stopped without waiting more than %s for the messages and wills of the tenant %q; nothing that was "+
-					"acknowledged is lost, and its wills are published after the restart or failover", limit/tenantStopShare, tenant))
+				cancel(fmt.Errorf("%w: the tenant %q is still busy after %s", ErrTenantBusy, tenant, limit/tenantStopShare))
 			}
 		}
 	}()
@@ -499,12 +506,12 @@ func (b *Broker) WithTenantLimit(parent context.Context, limit time.Duration) (c
 }
 
 // awaitStop returns the result of a stop, or an error after limit or when ctx ends. The process must then exit: as after a crash, the
-// store has all acknowledged messages and the wills that are not published yet.
+// store has all acknowledged messages, and the stored wills that are not published yet.
 func (b *Broker) awaitStop(ctx context.Context, done <-chan error, limit time.Duration) error {
 	late, committed := time.After(limit), make(chan error, 1)
 	defer context.AfterFunc(ctx, func() {
 		final := store.Batch{Sync: true}
-		final.Submit(b.Store, func(error) { committed <- context.Cause(ctx) })
+		final.Submit(b.Store, func(err error) { committed <- cmp.Or(err, context.Cause(ctx)) })
 	})()
 	select {
 	case err := <-done:

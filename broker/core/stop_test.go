@@ -196,12 +196,7 @@ func TestStop_TenantsWork(t *testing.T) {
 		costly := make(chan struct{})
 		defer close(costly)
 		b.Tenants.Of("acme").Wills.Go(func() { <-costly })
-		began := time.Now()
-		err := b.Host.Close()
-		b.Broker = nil
-		if err == nil || !strings.Contains(err.Error(), `tenant "acme"`) || time.Since(began) > 2*time.Second {
-			t.Errorf("after %v: %v", time.Since(began), err)
-		}
+		stopsEarly(t, b)
 		watcher, _ = start().Connect(lasting)
 		watcher.Take()
 	})
@@ -245,13 +240,18 @@ func TestStop_TenantsMessage(t *testing.T) {
 		b.Router.Subscribe("acme", mqtt.Subscription{Filter: "t"}, costly, false)
 		r := b.Router
 		b.Go(func() { r.Publish(time.Now(), &mqtt.Message{Mountpoint: "acme", Topic: "t"}, new(router.Batch)) })
-		began := time.Now()
-		err := b.Host.Close()
-		b.Broker = nil
-		if err == nil || !strings.Contains(err.Error(), `tenant "acme"`) || time.Since(began) > 2*time.Second {
-			t.Errorf("after %v: %v", time.Since(began), err)
-		}
+		stopsEarly(t, b)
 	})
+}
+
+func stopsEarly(t *testing.T, b *brokertest.Broker) {
+	t.Helper()
+	began := time.Now()
+	b.Exits = true
+	b.Stop()
+	if took := time.Since(began); took < time.Second || took > 2*time.Second {
+		t.Errorf("the stop has taken %v", took)
+	}
 }
 
 type stuckSubscriber struct {

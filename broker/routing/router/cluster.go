@@ -42,6 +42,7 @@ type cluster struct {
 func (r *Router) Join(a Announcer, retained Replicator, lastID uint64) {
 	r.cluster = &cluster{announcer: a, retained: retained}
 	r.cluster.ids.Store(lastID)
+	r.routing.unnamed.waits = make(chan struct{}, 1)
 	r.cluster.removals.filters, r.cluster.removals.pending = subtrie.NewHandle[*removal](), map[*mqtt.Ticket]*removal{}
 }
 

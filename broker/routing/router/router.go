@@ -60,7 +60,6 @@ type Router struct {
 // messages, see retain.Store.Limit; nil is unlimited.
 func New(m *metric.Broker, each bool, room func() int64) *Router {
 	r := &Router{subs: subtrie.NewHandle[Subscriber](), retained: retain.New(), metrics: m, each: each}
-	r.routing.unnamed.waits = make(chan struct{}, 1)
 	r.retained.Limit(room)
 	return r
 }
