@@ -113,31 +113,62 @@ type keyed struct {
 // Compile returns the Trie of entries, and does not keep them. It needs fewer than two nodes for each entry, however
 // many levels that has.
 func Compile(entries []Entry) Trie {
+	t, _ := CompileOverlapping(entries, 0)
+	return t
+}
+
+// compiler builds a Trie.
+type compiler struct {
+	trie              Trie
+	overlapping       scope // of the entries that projections have
+	projected, budget int   // their number so far, and how many may follow
+}
+
+// CompileOverlapping is Compile for a Trie that also answers Trie.Overlapping for some kinds. It returns the approximate bytes of
+// memory that this has added.
+func CompileOverlapping(entries []Entry, kinds Kinds) (t Trie, added int) {
+	c := compiler{overlapping: kinds.in(Plain) | kinds.in(Dollar) | kinds.in(Shared) | kinds.in(SharedDollar)}
 	list, key := make([]keyed, 0, len(entries)), make([]byte, 0, 128)
 	for i := range entries {
 		if e := &entries[i]; e.Kinds != 0 && e.Filter != "" && utf8.ValidString(e.Filter) {
 			key = e.appendKey(key[:0])
 			list = append(list, keyed{string(key), variant{scope: e.scope(), rank: e.Rank, below: cmp.Or(e.SizeBelow, anySize)}})
+			if e.Kinds&kinds != 0 {
+				c.budget += projectedPerEntry
+			}
 		}
 	}
 	if len(list) == 0 {
-		return Trie{}
+		return Trie{}, 0
 	}
+	list = sortKeyed(list)
+	c.trie.nodes = make([]node, 1, 2*len(list)-1)
+	c.build(0, list, 0)
+	if len(c.trie.nodes) < cap(c.trie.nodes) {
+		c.trie.nodes = slices.Clone(c.trie.nodes)
+	}
+	return c.trie, c.projected * projectedBytes
+}
+
+// sortKeyed sorts entries in place, and removes those that an earlier one with their key and scope hides.
+func sortKeyed(list []keyed) []keyed {
 	slices.SortFunc(list, func(a, b keyed) int {
 		return cmp.Or(strings.Compare(a.key, b.key), cmp.Compare(a.scope, b.scope), cmp.Compare(a.rank, b.rank))
 	})
-	t := Trie{nodes: make([]node, 1, 2*len(list)-1)}
-	t.build(0, list, 0)
-	if len(t.nodes) < cap(t.nodes) {
-		t.nodes = slices.Clone(t.nodes)
+	kept := list[:1]
+	for _, e := range list[1:] {
+		if last := &kept[len(kept)-1]; e.scope != last.scope || e.below > last.below || e.key != last.key {
+			kept = append(kept, e)
+		}
 	}
-	return t
+	return kept
 }
 
 const anySize = math.MaxInt32
 
 // build sets the node at for sorted entries, whose first depth bytes belong to its ancestors.
-func (t *Trie) build(at int32, list []keyed, depth int) {
+func (c *compiler) build(at int32, list []keyed, depth int) {
+	t := &c.trie
 	first, last, end := list[0].key, list[len(list)-1].key, depth
 	for end < len(first) && first[end] == last[end] {
 		end++
@@ -153,22 +184,26 @@ func (t *Trie) build(at int32, list []keyed, depth int) {
 	}
 	groups := make([][]keyed, 0, 4)
 	for from, i := 0, 1; i <= len(list); i++ {
-		if c := list[from].key[end]; i == len(list) || list[i].key[end] != c {
+		if next := list[from].key[end]; i == len(list) || list[i].key[end] != next {
 			groups, from = append(groups, list[from:i]), i
-			if c >= firstToken {
+			if next >= firstToken {
 				n.tokens++
 			}
 		}
 	}
 	n.from, n.to = int32(len(t.nodes)), int32(len(t.nodes)+len(groups))
-	t.nodes = t.nodes[:n.to]
+	t.nodes = append(t.nodes, make([]node, len(groups))...)
+	if projected := c.projection(list, depth, end); projected != nil {
+		n.projected, t.nodes = true, append(t.nodes, node{})
+		c.build(n.to, projected, 0)
+	}
 	t.nodes[at] = n
 	for i, group := range groups {
-		t.build(n.from+int32(i), group, end)
+		c.build(n.from+int32(i), group, end)
 	}
 }
 
-// addVariants stores the sorted entries of one key, except those that an earlier one of their scope hides.
+// addVariants stores the sorted entries of one key.
 func (t *Trie) addVariants(list []keyed) (from, to int32) {
 	if list[0].below == anySize && list[0].scope == list[len(list)-1].scope {
 		return 0, 0
@@ -178,8 +213,6 @@ func (t *Trie) addVariants(list []keyed) (from, to int32) {
 	for i, e := range list {
 		if i == 0 || e.scope != list[i-1].scope {
 			run = len(t.variants)
-		} else if e.below <= t.variants[len(t.variants)-1].below {
-			continue
 		}
 		t.variants = append(t.variants, e.variant)
 		t.variants[run].run++

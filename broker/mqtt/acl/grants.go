@@ -84,7 +84,8 @@ func (r *Rule) kinds() (k Kinds) {
 // CompiledRules are Grants.Rules, ready for decisions. The methods return the index of the first rule that matches,
 // NoMatch or Exhausted. Immutable.
 type CompiledRules struct {
-	trie Trie
+	trie  Trie
+	added int // see CompileOverlapping
 	// Conditional is set if a rule depends on the QoS or the RETAIN flag.
 	Conditional bool
 }
@@ -125,7 +126,7 @@ func (g *Grants) Compiled() *CompiledRules {
 		}
 		c.Conditional = c.Conditional || r.QoS != 0 || r.OnlyRetained || r.OnlyUnretained
 	}
-	c.trie = Compile(entries)
+	c.trie, c.added = CompileOverlapping(entries, 7*kindOverlap)
 	return c
 }
 
@@ -202,6 +203,9 @@ func (g *Grants) Bytes() (n int) {
 	}
 	for i := range g.Rules {
 		n += 104 + 2*len(g.Rules[i].Filter) // with its key and two nodes
+	}
+	if g.compiled != nil {
+		n += g.compiled.added
 	}
 	return 48 + n + 2*g.escapes
 }

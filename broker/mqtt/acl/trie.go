@@ -22,6 +22,8 @@ type node struct {
 	first    byte  // of label
 	tokens   uint8 // the number of children that begin with a token
 	leaf     bool
+	// projected is set if the node at to is its projection, see projection.go.
+	projected bool
 }
 
 // variant is one of the entries with the same key. Those with the same scope are a run, in which rank and below increase.
@@ -63,9 +65,9 @@ func (t *Trie) Covering(q *Query, kind Kinds, topic string) int32 {
 	return q.best
 }
 
-// Overlapping returns the lowest rank of the entries of a kind that may have a topic in common with a valid filter. A "+"
-// in filter can make it visit all entries that agree with the levels before it, so untrusted entries need
-// Query.MaxSteps. It does not allocate.
+// Overlapping returns the lowest rank of the entries of a kind that may have a topic in common with a valid filter. The kind
+// must be one of those given to CompileOverlapping. Entries with unrelated names at many levels can make it visit all of them, so
+// untrusted ones need Query.MaxSteps. It does not allocate.
 func (t *Trie) Overlapping(q *Query, kind Kinds, filter string) int32 {
 	if len(t.nodes) == 0 {
 		return NoMatch
@@ -182,11 +184,13 @@ func (t *Trie) overlap(q *Query, n *node, filter string) {
 	}
 	rest, read, ok := q.overlapLabel(n.label, filter)
 	q.Steps += max(read, len(filter)-len(rest)) / bytesPerStep
-	switch {
+	switch wildcard := rest == "#" || strings.HasPrefix(rest, "+"); {
 	case !ok:
 	case n.leaf:
 		t.accept(q, n)
-	case rest == "#" || strings.HasPrefix(rest, "+"):
+	case wildcard && n.projected:
+		t.overlap(q, &t.nodes[n.to], rest)
+	case wildcard:
 		lowest := n.from // a match there makes it unnecessary to enter the other children
 		for t.nodes[lowest].rank != n.rank {
 			lowest++

@@ -24,7 +24,8 @@ func compile(allow, deny []rule) acl.Trie {
 			entries[i].Rank |= rankNarrow
 		}
 	}
-	return acl.Compile(entries)
+	trie, _ := acl.CompileOverlapping(entries, denied)
+	return trie
 }
 
 // translate returns the entries for rules. syntax is that of all but native patterns.

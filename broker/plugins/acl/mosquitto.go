@@ -61,8 +61,8 @@ func (m *mosquittoRules) withholds(sent string, c *hook.Client) int32 {
 // parseMosquitto is parseRules for acl.format = mosquitto.
 func parseMosquitto(path, text string) (*rules, error) {
 	patterns, allow, deny, err := readMosquitto(path, text)
-	m := &mosquittoRules{users: make(map[string]acl.Trie, len(allow)),
-		patterns: acl.Compile(append(translate(patterns.allow, acl.Mosquitto, rankAllow), translate(patterns.deny, acl.MosquittoDeny, 0)...))}
+	m := &mosquittoRules{users: make(map[string]acl.Trie, len(allow))}
+	m.patterns, _ = acl.CompileOverlapping(append(translate(patterns.allow, acl.Mosquitto, rankAllow), translate(patterns.deny, acl.MosquittoDeny, 0)...), denied)
 	for name, list := range allow {
 		m.users[name] = compile(list, deny[name])
 	}

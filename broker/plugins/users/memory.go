@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/plugins/internal/pwhash"
 	"github.com/lunemq/lunemq/broker/shared"
 )
@@ -18,7 +19,9 @@ func recordCost(key, value string) (mountpoint string, bytes int64) {
 		return mountpoint, 96 + max(size, 512)
 	}
 	// A filter is in the record, in the trie and in its outcome. Each rule and each reference has a priority.
-	return mountpoint, 512 + 3*size + 128*int64(strings.Count(value, `"prio":`)+strings.Count(value, `"kind":`)+strings.Count(value, `"dollar":`))
+	count := func(text string) int64 { return int64(strings.Count(value, text)) }
+	withheld := min(count(`"allow":false`), count(`"action":1,`)) // at least the rules that deny receive
+	return mountpoint, 512 + 3*size + 128*(count(`"prio":`)+count(`"kind":`)+count(`"dollar":`)) + acl.MaxProjectionBytes*withheld
 }
 
 // workMemory reserves what one read or transaction needs because of the stored records, which the size of its request does

@@ -95,7 +95,8 @@ func compile(name string, r *role) *compiledRole {
 		entries = append(entries, e)
 		c.outcomes = append(c.outcomes, outcome{decisionOf(x.Allow), source, effect(x.Allow) + " " + verb + " " + x.Filter})
 	}
-	c.rules, c.withheld, c.filters = acl.Compile(entries), acl.Compile(withheld), len(withheld) > 0
+	c.rules, c.filters = acl.Compile(entries), len(withheld) > 0
+	c.withheld, _ = acl.CompileOverlapping(withheld, receive.kind()) // recordCost has charged the maximum
 	c.wide = wide.compile()
 	return c
 }
