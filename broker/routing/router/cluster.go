@@ -332,14 +332,20 @@ func (r *Router) Routing(mountpoint string, f func()) {
 	f()
 }
 
-// IsRouting reports whether a message of a mountpoint other than the default one is being routed.
+// IsRouting reports whether a message of a tenant is being routed.
 func (r *Router) IsRouting(mountpoint string) bool {
 	s := r.routing.of(mountpoint)
 	return s.in[0].Load()+s.in[1].Load() > 0
 }
 
 // hasSections reports whether the routing of a mountpoint's messages is a section. Without a cluster, only IsRouting needs that.
-func (r *Router) hasSections(mountpoint string) bool { return r.cluster != nil || mountpoint != "" }
+func (r *Router) hasSections(mountpoint string) bool {
+	return r.cluster != nil || r.isTenant(mountpoint)
+}
+
+func (r *Router) isTenant(mountpoint string) bool {
+	return mountpoint != "" && r.IsTenant != nil && r.IsTenant(mountpoint)
+}
 
 // routing has the sections of each mountpoint, because a tenant decides how long its own last. Safe for concurrent use.
 type routing struct {
