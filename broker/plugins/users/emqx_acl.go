@@ -22,7 +22,7 @@ type inexpressible string
 func (e inexpressible) Error() string { return string(e) }
 
 // emqxACL reads the acl.conf of EMQX 5. Each rule becomes a role for everyone, with a selector and a lower priority than
-// the one before.
+// the one before. In a long file, rules share roles.
 //
 // Source: EMQX's manual, "Use ACL File".
 type emqxACL struct {
@@ -30,6 +30,9 @@ type emqxACL struct {
 	tenant   bool
 	everyone []ref
 	complete bool // a rule is about all requests of all clients
+	// Indexes into everyone:
+	latest   map[string]int // of the last role with an encoded selector
+	lastWith map[bool]int   // of the last role with a rule that denies, or that allows
 
 	// Of the current rule:
 	line, selectors int
@@ -37,7 +40,7 @@ type emqxACL struct {
 }
 
 func readEMQXACL(path, text string, tenant bool) (*imported, error) {
-	x := &emqxACL{imported: newImported(path), tenant: tenant}
+	x := &emqxACL{imported: newImported(path), tenant: tenant, latest: map[string]int{}, lastWith: map[bool]int{}}
 	var bad []error
 	for r := (termReader{text, 1}); r.more() && len(bad) < maxNotes; {
 		x.line, x.selectors = r.line, 0
@@ -119,6 +122,9 @@ func (x *emqxACL) addRole(r *role) error {
 	if x.tenant {
 		most = maxRoles
 	}
+	if !x.tenant && n >= separateRoles && x.merge(r) {
+		return nil
+	}
 	if n == most {
 		return fmt.Errorf("the file has more than %d rules; combine some of them", most)
 	}
@@ -126,8 +132,26 @@ func (x *emqxACL) addRole(r *role) error {
 		name := fmt.Sprintf("%s%04d", emqxRolePrefix, n+1)
 		x.roles[name], x.lines[kindRole.key("", name)] = r, x.line
 		x.everyone = append(x.everyone, ref{name, maxPriority - n})
+		x.latest[encode(r.Only)], x.lastWith[x.deny] = n, n
 	}
 	return nil
+}
+
+// separateRoles is the number of roles from which rules are merged. A decision takes one lookup for each role of the client.
+const separateRoles = 16
+
+// merge appends the rules of r to the latest role with its selector, and reports whether it could without a change of their meaning.
+func (x *emqxACL) merge(r *role) bool {
+	at, found := x.latest[encode(r.Only)]
+	opposite := x.lastWith[!x.deny]
+	precedes := slices.ContainsFunc(r.Rules, func(y rule) bool { return y.Action.literal() }) // all patterns of its role
+	if !found || opposite > at || opposite == at && precedes {
+		return false
+	}
+	into := x.roles[x.everyone[at].Name]
+	into.Rules = append(into.Rules, r.Rules...) // rules of equal priority keep their order
+	x.lastWith[x.deny] = max(x.lastWith[x.deny], at)
+	return true
 }
 
 var errWho = errors.New(`want all, or a condition such as {username, "NAME"}`)
