@@ -15,7 +15,6 @@ import (
 	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
-	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/datadir"
 	"github.com/lunemq/lunemq/conf"
@@ -170,18 +169,9 @@ func (h *Host) LoginPolicies() []LoginPolicy { return h.broker.core.Listeners.Lo
 // Services use Node.Ledger for what belongs to their node.
 func (h *Host) Ledger() *ledger.Ledger { return h.broker.core.Ledger }
 
-// RecheckAdmission disconnects the clients of this node that a hook.Plugin.Admit now refuses, and returns their
+// RecheckAdmission disconnects the clients of this node that a hook.Plugin.Admit or their tenant now refuses, and returns their
 // number. It visits all sessions before it returns, and must not be called from a hook.
-func (h *Host) RecheckAdmission() (disconnected int) {
-	c := h.broker.core
-	c.Registry.Each(func(cl *registry.Client) bool {
-		if c.Server.RecheckAdmission(cl) {
-			disconnected++
-		}
-		return true
-	})
-	return disconnected
-}
+func (h *Host) RecheckAdmission() (disconnected int) { return h.broker.core.RecheckAdmission() }
 
 // ForgetRefusals makes the broker ask the plugins again about logins that it has just refused, see
 // login_refusal_memory. A plugin calls it when it has learned of new users or keys. Review and reloads do the same. With mountpoints, it

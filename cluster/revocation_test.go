@@ -86,6 +86,10 @@ var revocationKinds = []revocationKind{
 		"user revoke username=kim role=r", "user grant username=kim group=g")},
 	{name: "new password", grant: byRole, revoke: commands("user passwd username=kim password=new"), undo: "user passwd username=kim password=pw", keepsDeferred: true},
 	{name: "removed from the password file", grant: byPasswordFile, revoke: passwords("ann:pw"), keepsDeferred: true, endsSessions: true},
+	{name: "password file turned off", grant: byPasswordFile, revoke: settings("plugins.passwd=off"), keepsDeferred: true, endsSessions: true},
+	{name: "password file imported", grant: byPasswordFile, revoke: imported(), stands: true},
+	{name: "new password after an import", grant: byPasswordFile, revoke: imported("user passwd username=kim password=new"),
+		undo: "user passwd username=kim password=pw", keepsDeferred: true},
 	{name: "dynamic security", set: []string{"users.dynamic_security=on"}, grant: byRole, revoke: func(r *revocationRig) {
 		const topic = "$CONTROL/dynamic-security/v1"
 		commands("role allow role=all topic=" + topic)(r)
@@ -96,13 +100,10 @@ var revocationKinds = []revocationKind{
 	{name: "deny rule of a tenant", tenant: true, grant: byRole, revoke: commands("role deny role=r topic=secret/+/+")},
 	{name: "ban", grant: byRole, revoke: commands("ban add username=kim"), undo: "ban delete username=kim"},
 	{name: "ACL file", grant: byFile("topic secret/#"), revoke: byFile("")},
-	{name: "ACL plugin turned off", grant: byFile("topic secret/#"), revoke: func(r *revocationRig) {
-		for i := range r.size {
-			r.nodes.Node(i + 1).Set("plugins.acl=off")
-		}
-	}},
+	{name: "ACL plugin turned off", grant: byFile("topic secret/#"), revoke: settings("plugins.acl=off")},
 	{name: "Mosquitto's ACL file", set: []string{"acl.format=mosquitto"}, grant: byFile("topic secret/#"), revoke: byFile("")},
 	{name: "narrower token", grant: byToken("secret/#"), revoke: byToken("public/#"), atLogin: true, keepsDeferred: true},
+	{name: "user of a token disabled", grant: byToken("secret/#"), revoke: commands("user disable username=kim"), endsSessions: true},
 	{name: "wider token", grant: byToken("secret/#"), revoke: byToken("#"), atLogin: true, stands: true},
 	{name: "hook is asked again", set: []string{"plugins.granter=on"}, grant: func(r *revocationRig) { r.hook.grants.Store(true) },
 		keepsDeferred: true, revoke: func(r *revocationRig) {
@@ -136,9 +137,7 @@ func byFile(rule string) func(*revocationRig) {
 		if err := os.WriteFile(path, []byte("user kim\ntopic $stream/s\ntopic $queue/q\n"+rule+"\n"), 0o600); err != nil {
 			r.t.Fatal(err)
 		}
-		for i := range r.size {
-			r.nodes.Node(i + 1).Set("acl.acl_file=" + path)
-		}
+		settings("acl.acl_file=" + path)(r)
 	}
 }
 
@@ -151,9 +150,28 @@ func byPasswordFile(r *revocationRig) {
 
 func passwords(user string) func(*revocationRig) {
 	return func(r *revocationRig) {
+		set := brokertest.Passwords(r.t, user)
+		_, r.passwordFile, _ = strings.Cut(set[1], "=")
+		settings(set...)(r)
+	}
+}
+
+func settings(set ...string) func(*revocationRig) {
+	return func(r *revocationRig) {
 		for i := range r.size {
-			r.nodes.Node(i + 1).Set(brokertest.Passwords(r.t, user)...)
+			r.nodes.Node(i + 1).Set(set...)
 		}
+	}
+}
+
+// imported moves the password file into the stored users, and then runs commands.
+func imported(lines ...string) func(*revocationRig) {
+	return func(r *revocationRig) {
+		if got := r.last.Broker.Admin("user import type=passwd --replace path=" + r.passwordFile); !strings.HasPrefix(got, "Imported") {
+			r.t.Fatal(got)
+		}
+		settings("plugins.passwd=off")(r)
+		commands(lines...)(r)
 	}
 }
 
@@ -198,6 +216,7 @@ type revocationRig struct {
 	username, password string // of kim
 	mountpoint         string // an argument for commands
 	method             string // kim's authentication method, if any
+	passwordFile       string
 }
 
 func loginAs(id, username, password string) packet.Connect {

@@ -36,7 +36,7 @@ type attachment struct {
 	resumed     bool      // the session existed before, even if CONNACK does not say so
 	sessionLost bool      // the client has also used a second session, during a partition
 	// reassess is set if the session does not say what hooks have granted to this client, and unknownOrigins if it may also
-	// have messages of ended subscriptions that it does not know, from a client with other permissions.
+	// have messages without a subscription that it knows, from a client with other permissions.
 	reassess, unknownOrigins bool
 	mustReport               bool // the coordinator waits for the result
 	counted                  bool // it was added to Server.newClients
@@ -494,7 +494,7 @@ func (a *attachment) otherOwner() *registry.Client {
 	if n.Continues(st.Principal) && (!st.NameOnly() || st.Grants.Equal(n.Info.Grants())) {
 		return nil
 	}
-	a.reassess, a.unknownOrigins = true, st.NameOnly()
+	a.reassess, a.unknownOrigins = true, true
 	return cl
 }
 

@@ -50,10 +50,37 @@ func (s *Server) admits(d *Listener, c *hook.Client) hook.Verdict {
 	if d.InProcess {
 		return hook.Accept
 	}
+	if v := s.refuseOutsider(d, c); v != nil {
+		return *v
+	}
 	return s.Chain().Admit(c)
 }
 
-// RecheckAdmission disconnects a client that hook.Plugin.Admit now refuses, and reports whether it did.
+var (
+	unboundLogin = hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized,
+		Reason: "the mountpoint has become a tenant, and the client's login source is not bound to it"}
+	uncheckedLogin = hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized,
+		Reason: "the client is not authenticated, and the tenant's listener no longer admits anonymous clients"}
+)
+
+// refuseOutsider returns the refusal of a client that is logged in, but that the listener of a tenant would not admit now. Otherwise nil.
+func (s *Server) refuseOutsider(d *Listener, c *hook.Client) *hook.Verdict {
+	switch {
+	case s.Tenants.Of(d.Mountpoint) == nil:
+	case c.Unbound:
+		return &unboundLogin
+	case c.Unchecked && !s.admitsAnonymous(d):
+		return &uncheckedLogin
+	}
+	return nil
+}
+
+// admitsAnonymous reports whether allow_anonymous or allow_anonymous_override applies to a listener.
+func (s *Server) admitsAnonymous(d *Listener) bool {
+	return s.Settings.Load().AllowAnonymous || d.Anonymous.Load()
+}
+
+// RecheckAdmission disconnects a client that hook.Plugin.Admit or its tenant now refuses, and reports whether it did.
 func (s *Server) RecheckAdmission(cl *registry.Client) bool {
 	cl.Lock()
 	c, _ := cl.Connection().(*Conn)
@@ -117,11 +144,10 @@ func (s *Server) needsAuth(d *Listener, chain *hook.Chain, c *hook.Client) bool 
 	if d.acceptsIdentity(c) {
 		return false
 	}
-	cfg := s.Settings.Load()
-	if d.InProcess || !cfg.AllowAnonymous && !d.Anonymous.Load() {
+	if d.InProcess || !s.admitsAnonymous(d) {
 		return true
 	}
-	return c.Username != "" && !c.Proven && (cfg.CheckUsernames && chain.ChecksUsers(c.Key.Mountpoint) || chain.Protects(c))
+	return c.Username != "" && !c.Proven && (s.Settings.Load().CheckUsernames && chain.ChecksUsers(c.Key.Mountpoint) || chain.Protects(c))
 }
 
 // MayRegister decides whether a client may connect. Code is the reason code of a refusal. If no
@@ -135,11 +161,13 @@ func (s *Server) MayRegister(ctx context.Context, d *Listener, chain *hook.Chain
 		return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, Reason: fmt.Sprintf(
 			"the user name comes from a certificate whose CA is not bound to the tenant %q; use a CA of this tenant alone, and set listener.%s.%s", d.Mountpoint, d.Info.Name, option)}, nil
 	}
+	q.Client.Unbound = q.Client.Through().Unbound != ""
 	if q.AuthState == nil && d.acceptsIdentity(q.Client) {
 		return hook.Verdict{Decision: hook.OK, Reason: "the user name comes from a client certificate, and accept_certificate_identity is on for " + d.Info.Name}, nil
 	}
 	if q.AuthState == nil && !s.needsAuth(d, chain, q.Client) {
 		v := hook.Verdict{Decision: hook.OK, Reason: "allow_anonymous is on: authentication plugins are skipped"}
+		q.Client.Unchecked = true
 		if c := q.Client; c.HasUser && !c.Proven && s.Settings.Load().CheckUsernames {
 			v.Reason = "allow_anonymous is on, and no plugin can check the user name: the client is anonymous"
 			c.Username, c.HasUser = "", false
@@ -169,6 +197,7 @@ func (s *Server) MayRegister(ctx context.Context, d *Listener, chain *hook.Chain
 		return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, File: v.File, Line: v.Line,
 			Reason: fmt.Sprintf("the login is for the mountpoint %q, but the listener belongs to the tenant %q; use another listener", mod.Key.Mountpoint, own)}, nil
 	}
+	q.Client.Unbound = q.Client.Unbound || !q.Login().Bound
 	return s.checkAccepted(d, q.Client, v, mod)
 }
 

@@ -214,7 +214,13 @@ func (s *Server) Lapsed(c *hook.Client, owner mqtt.Principal, sent string, sub m
 	}
 	asked := AsRequested(sent, sub)
 	d := s.askRules(c, asked, asked.Filter != sent)
-	return d == hook.Deny || d == hook.Next && !sub.ByHook && !(owner.Identity().Source == mqtt.SourceUnknown && s.ChainOf(c).GrantsByHook())
+	if d != hook.Next {
+		return d == hook.Deny
+	}
+	if s.ChainOf(c).GrantsByHook() {
+		return !sub.ByHook && owner.Identity().Source != mqtt.SourceUnknown
+	}
+	return !sub.ByHook || s.Chain().GrantsByHook() // the client's listener leaves the hooks out
 }
 
 // HasACL reports whether a plugin with hook.Plugin.Rules is enabled. While none is, nothing counts as revoked by an ACL.

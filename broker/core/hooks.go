@@ -3,10 +3,12 @@ package core
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
@@ -87,7 +89,7 @@ func (b *Broker) buildChains(cfg *Config, list []hook.Plugin) error {
 	before := b.chain.Swap(chain)
 	b.Server.ForgetRefusals()
 	if !slices.EqualFunc(before.Plugins(), list, func(x, y hook.Plugin) bool { return x.Name == y.Name }) {
-		b.Server.PermissionsChanged(hook.Scope{Everyone: true})
+		b.recheckClients()
 	}
 	b.Router.SetFiltered(chain.FiltersDeliveries())
 	if chain.FiltersDeliveries() && !before.FiltersDeliveries() {
@@ -153,8 +155,31 @@ func (b *Broker) Reload(cfg *Config, hooks []hook.Plugin, changed map[string]str
 	}
 	b.apply(cfg)
 	b.Listeners.applySpecs(cfg)
+	if slices.ContainsFunc(slices.Collect(maps.Keys(changed)), isAboutAnonymous) && len(b.Tenants.All()) > 0 {
+		b.recheckClients()
+	}
 	if len(changed) > 0 {
 		b.chain.Load().OnConfigChange(changed)
 	}
 	return nil
+}
+
+// isAboutAnonymous reports whether a setting is allow_anonymous, or allow_anonymous_override of some listeners.
+func isAboutAnonymous(setting string) bool { return strings.Contains(setting, "allow_anonymous") }
+
+// recheckClients has all clients checked before their next message, and disconnects those that are no longer admitted. It does not block.
+func (b *Broker) recheckClients() {
+	b.Server.PermissionsChanged(hook.Scope{Everyone: true})
+	b.Go(func() { b.RecheckAdmission() })
+}
+
+// RecheckAdmission calls conn.Server.RecheckAdmission for all clients, and returns how many it has disconnected.
+func (b *Broker) RecheckAdmission() (disconnected int) {
+	b.Registry.Each(func(c *registry.Client) bool {
+		if b.Server.RecheckAdmission(c) {
+			disconnected++
+		}
+		return true
+	})
+	return disconnected
 }

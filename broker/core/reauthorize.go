@@ -531,13 +531,23 @@ func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, sub
 		}
 		info, ok := c.Info(true)
 		deleted := ok && deletion != nil && deletion.Deleted(identity(&info, info.Username))
-		if !ok || !deleted && !affected(&info, x) || b.Server.IsReserved(info.Key) { // plugins do not decide about trusted clients
+		orphaned := info.Client != nil && b.Server.Chain().Orphaned(info.Client)
+		if !ok || !deleted && !orphaned && !affected(&info, x) || b.Server.IsReserved(info.Key) { // plugins do not decide about trusted clients
 			return true
 		}
 		slots <- struct{}{}
 		work.Go(func() {
 			defer func() { <-slots }()
-			b.reauthorizeWill(ctx, c, &info, x)
+			if deleted && info.Will != nil && (orphaned || !c.Online()) && !b.Server.Chain().Deleted(info.Principal) {
+				// The will belongs to the login source from which the user was imported, so it would pass the check when it is due.
+				b.recordRevocation(identity(&info, info.Username), "publish", info.Will.Request().Topic, "will removed", hook.Verdict{Reason: "the user was deleted"})
+				c.RefuseWill(info.Will)
+			} else {
+				b.reauthorizeWill(ctx, c, &info, x)
+			}
+			if orphaned {
+				b.Server.RecheckAdmission(c)
+			}
 			if k := b.revoke(ctx, c, &info, x); k > 0 {
 				n.Add(1)
 				changed.Add(int64(k))

@@ -21,6 +21,10 @@ type Client struct {
 	Proven   bool // the user name comes from the listener or the configuration, not from the client
 	Version  mqtt.Version
 	Bridge   bool
+	// Unchecked is set if allow_anonymous has admitted the client, and Unbound if a tenant's listener would not have accepted its
+	// login source. The broker sets both.
+	Unchecked, Unbound bool
+
 	Peer     netip.AddrPort // zero for Unix sockets
 	Listener *ListenerInfo  // read-only, shared between clients; nil = none, see Through
 

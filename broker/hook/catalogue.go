@@ -168,6 +168,9 @@ type Plugin struct {
 	// Deleted reports whether the user behind a principal of this plugin has been deleted. Its wills and delayed messages are
 	// then not published; see Deletion for its sessions. It must not block. nil = never.
 	Deleted func(mqtt.Principal) bool
+	// Adopts reports whether the plugin has taken over the password of a connected client from a plugin that is now off. Other clients
+	// with a Verdict.Proof are then disconnected, because nothing could revoke their login. It is called like Admit. nil = never.
+	Adopts func(c *Client) bool
 	// Unbound is true if no login of the plugin has Login.Bound, so that it need not be asked on the listener of a tenant.
 	Unbound bool
 	// AllowsReceive reports whether a rule of the plugin lets a client receive a topic name, even if MayReceive of a

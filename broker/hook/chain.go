@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -282,8 +283,12 @@ func callChanging[T any, Q Request[Q, R], R any](ctx context.Context, c *Chain, 
 	}, q)
 }
 
-// Admit returns the first refusal of a Plugin.Admit, with the name of the plugin before its reason, or Accept.
+// Admit returns the first refusal of a Plugin.Admit, with the name of the plugin before its reason, or Accept. It also refuses a client that
+// is Orphaned.
 func (c *Chain) Admit(client *Client) Verdict {
+	if c.Orphaned(client) {
+		return Verdict{Decision: Deny, Code: mqtt.NotAuthorized, Reason: "the plugin that checked its password is off, and no other has that password"}
+	}
 	if c != nil {
 		for i := range c.admit {
 			if v := c.callAdmit(&c.admit[i], client); v.Decision == Deny {
@@ -293,6 +298,20 @@ func (c *Chain) Admit(client *Client) Verdict {
 		}
 	}
 	return Accept
+}
+
+// Orphaned reports whether the plugin that could revoke the login of a client is off, see Plugin.Adopts.
+func (c *Chain) Orphaned(client *Client) bool {
+	if client.Proof == 0 || client.Principal.Username() == "" {
+		return false
+	}
+	source, _, _ := strings.Cut(client.Principal.Identity().Source, ".")
+	for i := range c.Plugins() {
+		if c.plugins[i].Name == source {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(c.Plugins(), func(p Plugin) bool { return p.Adopts != nil && p.Adopts(client) })
 }
 
 func (c *Chain) callAdmit(e *entry[func(*Client) Verdict], client *Client) (v Verdict) {
@@ -336,6 +355,7 @@ func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (final Verdict,
 		switch v.Decision {
 		case OK:
 			r.login.Source = cmp.Or(r.login.Source, e.plugin)
+			r.login.Bound = c.authListed || !e.unbound && r.bound(res)
 			return v, answers.changes
 		case Deny:
 			return v, res

@@ -24,7 +24,8 @@ type Login struct {
 // Vouch describes the login of a client that the calling plugin is about to accept. It is optional.
 func (reg *Register) Vouch(l Login) { reg.AsSent().login = l }
 
-// Login describes the login after Chain.AuthOnRegister has accepted the client. It is zero if no plugin was asked.
+// Login describes the login after Chain.AuthOnRegister has accepted the client. It is zero if no plugin was asked. Bound is
+// also set if the listener lists the plugin, or that has chosen the mountpoint.
 func (reg *Register) Login() Login { return reg.login }
 
 // Authenticated sets the principal of a client. The broker calls it when the names are final.

@@ -30,7 +30,7 @@ type Rule struct {
 	Filter string `json:"filter"`
 	Read   bool   `json:"read,omitempty"`  // the rule is about subscriptions
 	Write  bool   `json:"write,omitempty"` // the rule is about publishing
-	// Deny refuses. With Read, it refuses each subscription that has a topic in common with Filter.
+	// Deny refuses. With Read, it refuses each subscription that has a topic in common with Filter, and see Withholds.
 	Deny bool `json:"deny,omitempty"`
 	// Literal makes wildcards and placeholders ordinary text: the rule matches only Filter itself.
 	Literal bool `json:"literal,omitempty"`
@@ -53,13 +53,14 @@ func (r Rule) Validate() error {
 	return CheckPlaceholders(r.Filter)
 }
 
-// The kinds of requests in CompiledRules. All but the last are shifted by the QoS.
+// The kinds of requests in CompiledRules. All but the last two are shifted by the QoS.
 const (
 	kindPublish Kinds = 1 << (3 * iota)
 	kindRetain
 	kindSubscribe
 	kindOverlap
 	kindReceive
+	kindWithhold = kindReceive << 1
 )
 
 func (r *Rule) kinds() (k Kinds) {
@@ -74,20 +75,43 @@ func (r *Rule) kinds() (k Kinds) {
 	case !r.Read:
 		return k
 	case !r.Deny:
-		return k | qos*kindSubscribe | kindReceive
+		return k | qos*kindSubscribe | kindReceive | kindWithhold
 	case r.Literal:
 		return k | qos*kindSubscribe
+	case r.Withholds():
+		k |= kindWithhold
 	}
 	return k | qos*kindOverlap
+}
+
+// Withholds reports whether the rule also keeps messages from the client, by whatever subscription they come. A rule for some QoS or for
+// one filter is only about requests, and so is the denial of "#", which ends a list of permissions.
+func (r Rule) Withholds() bool {
+	return r.Read && r.Deny && !r.Literal && r.QoS%7 == 0 && r.Filter != "#"
+}
+
+// delivered returns an entry for the topics that a literal or shared rule lets a client receive, which its own entry does not match.
+func (r *Rule) delivered(rank int32) (e Entry, differs bool) {
+	e = Entry{Filter: r.Filter, Kinds: kindWithhold, Rank: rank}
+	if r.Literal {
+		e.Syntax = Wildcards
+	}
+	named, shared := strings.CutPrefix(r.Filter, SharePrefix)
+	if shared {
+		e.Filter = named[strings.IndexByte(named, '/')+1:]
+	}
+	return e, r.Read && !r.Deny && (shared || r.Literal)
 }
 
 // CompiledRules are Grants.Rules, ready for decisions. The methods return the index of the first rule that matches,
 // NoMatch or Exhausted. Immutable.
 type CompiledRules struct {
 	trie  Trie
-	added int // see CompileOverlapping
+	added int // bytes of the trie beyond one entry for each rule
 	// Conditional is set if a rule depends on the QoS or the RETAIN flag.
 	Conditional bool
+	// Withholds is set if a rule does.
+	Withholds bool
 }
 
 // Compile makes g keep the result of Compiled. Call it when Rules are complete, before g is given to a client.
@@ -119,14 +143,19 @@ func (g *Grants) Compiled() *CompiledRules {
 		return g.compiled
 	}
 	c, entries := new(CompiledRules), make([]Entry, len(g.Rules))
+	c.Withholds = slices.ContainsFunc(g.Rules, Rule.Withholds)
 	for i, r := range g.Rules {
+		if e, differs := r.delivered(int32(i)); differs && c.Withholds {
+			entries, c.added = append(entries, e), c.added+projectedBytes+len(e.Filter)
+		}
 		entries[i] = (Entry{Filter: r.Filter, Kinds: r.kinds(), Rank: int32(i)})
 		if r.Literal {
 			entries[i].Syntax = Literal
 		}
 		c.Conditional = c.Conditional || r.QoS != 0 || r.OnlyRetained || r.OnlyUnretained
 	}
-	c.trie, c.added = CompileOverlapping(entries, 7*kindOverlap)
+	trie, added := CompileOverlapping(entries, 7*kindOverlap)
+	c.trie, c.added = trie, c.added+added
 	return c
 }
 
@@ -154,6 +183,11 @@ func (c *CompiledRules) Receive(q *Query, name string) int32 {
 		first = min(first, c.trie.Covering(q, kindReceive, form))
 	}
 	return first
+}
+
+// Deliver finds the first rule that Withholds a topic name, or allows a subscription that receives it.
+func (c *CompiledRules) Deliver(q *Query, name string) int32 {
+	return c.trie.Covering(q, kindWithhold, name)
 }
 
 // CheckFilter returns an error if the filter of a rule is not a topic filter.

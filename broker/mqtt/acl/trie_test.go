@@ -44,6 +44,19 @@ func TestGrants_SameAsLinearSearch(t *testing.T) {
 	}
 }
 
+func TestGrants_Deliver(t *testing.T) {
+	g := Grants{Rules: []Rule{{Filter: "a/plain"}, {Filter: "a/literal/#", Literal: true}, {Filter: "$share/g/a/shared/%u"},
+		{Filter: "a/#", Deny: true}, {Filter: "a/late"}, {Filter: "qos", Deny: true, QoS: 1}, {Filter: "eq", Deny: true, Literal: true}, {Filter: "#", Deny: true}}}
+	for i := range g.Rules {
+		g.Rules[i].Read = true
+	}
+	for name, want := range map[string]int32{"a/plain": 0, "a/literal/x": 1, "a/shared/ann": 2, "a/shared/bob": 3, "a/late": 3, "qos": NoMatch, "eq": NoMatch, "b": NoMatch} {
+		if got := g.Compiled().Deliver(&Query{ID: &Identity{Username: "ann"}}, name); got != want {
+			t.Errorf("%s: got rule %d, want %d", name, got, want)
+		}
+	}
+}
+
 // numbered returns n entries in which N is their number. Higher numbers have lower ranks and smaller sizes.
 func numbered(n int, filter string) *Trie {
 	entries := make([]Entry, n)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/telemetry/metric"
@@ -48,11 +49,26 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 			mountpoint := strings.TrimPrefix(c.Key, deletedPrefix)
 			update[mountpoint] = cmp.Or(records[mountpoint], records[deletedPrefix+mountpoint])
 		}
-		host.Tenants().Update(update)
+		apply(host, update)
 	})
 	p.host.Store(host)
 	p.rows.Set(func() []Row { return usage(host, "") })
 	return nil
+}
+
+// apply sets the limits of mountpoints. A new tenant loses the clients that its listeners would not have admitted.
+func apply(host *broker.Host, update map[string]*tenancy.Limits) {
+	before, added := host.Tenants().All(), false
+	host.Tenants().Update(update)
+	for mountpoint, limits := range update {
+		if limits != nil && before[mountpoint] == nil {
+			host.PermissionsChanged(hook.Scope{Mountpoint: mountpoint})
+			added = true
+		}
+	}
+	if added {
+		host.Go(func() { host.RecheckAdmission() })
+	}
 }
 
 func (p *plugin) Stop(context.Context) error {

@@ -171,12 +171,23 @@ func (p *plugin) admit(c *hook.Client) hook.Verdict {
 	if _, awaitsReply := p.requesting.Load(c); authenticatedHere(c) && !awaitsReply && p.current.Load().rejects(c) {
 		return hook.Verdict{Decision: hook.Deny, Code: mqtt.NotAuthorized, File: "user " + c.Username, Reason: rejected}
 	}
-	if c.Proven {
-		if record := p.current.Load().recordOf(c); record != "" {
+	if c.Proven && c.HasUser || !authenticatedHere(c) && c.Principal.Username() != "" {
+		if record := p.current.Load().user(c.Key.Mountpoint, c.Username); record != "" { // also for a client with grants
 			return decodeUser(record).admit(c.Username, c, 0, "")
 		}
 	}
 	return hook.Accept
+}
+
+// adopts implements hook.Plugin.Adopts for the users that were imported with their password.
+func (p *plugin) adopts(c *hook.Client) bool {
+	record := p.current.Load().user(c.Key.Mountpoint, c.Username)
+	if !hasPassword(record) {
+		return false
+	}
+	u := decodeUser(record)
+	h, _ := pwhash.ParseStored(u.hash) // it was checked before it was stored
+	return u.Inherits == c.Principal.Identity().Source && pwhash.SamePassword(h.Proof(), c.Proof)
 }
 
 // protects implements hook.Plugin.Protects.

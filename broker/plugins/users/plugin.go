@@ -142,8 +142,8 @@ func (p *plugin) Hooks() hook.Plugin {
 			},
 			DryRun: func() any { return dryRun{p} }}
 	}
-	h.Deleted = p.deleted
-	if now.filters || dynamic {
+	h.Deleted, h.Adopts = p.deleted, p.adopts
+	if now.filters || dynamic || granted {
 		h.MayReceive, h.Withholds = p.mayReceive, p.withholds
 	}
 	if dynamic {

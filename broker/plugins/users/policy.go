@@ -325,9 +325,18 @@ func (p policy) subscribe(sent string, qos uint8) *outcome {
 	return p.decide(subscribePattern, sent, &conditions{qos: qos})
 }
 
-// receive decides on a message. The client's own deny rules have already refused the subscriptions that match it.
+// receive decides on a message, except by the client's own deny rules.
 func (p policy) receive(topic string) *outcome {
 	return p.decide(receive, topic, &conditions{})
+}
+
+// withheldByOwn reports whether those keep a message from the client. A hook, a rewritten filter or an operator may bring one.
+func (p policy) withheldByOwn(topic string) bool {
+	if p.own == nil {
+		return false
+	}
+	i := p.own.Deliver(&acl.Query{ID: &p.id, MaxSteps: p.stepLimit(topic)}, topic)
+	return i == acl.Exhausted || i != acl.NoMatch && p.grants.Rules[i].Deny
 }
 
 // withholds returns the outcome of a rule that keeps some messages of a subscription from the client, or nil.
@@ -384,6 +393,9 @@ func (p *plugin) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Ver
 // mayReceive implements hook.Plugin.MayReceive.
 func (p *plugin) mayReceive(c *hook.Client, topic string) bool {
 	s := p.current.Load()
+	if own := c.Grants().Compiled(); own != nil && own.Withholds && s.policyOf(c).withheldByOwn(topic) {
+		return false
+	}
 	if !s.realm(c.Key.Mountpoint).filters && !isControl(topic) {
 		return true
 	}

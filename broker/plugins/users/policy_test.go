@@ -114,10 +114,17 @@ func TestLimits_OfADecision(t *testing.T) {
 		}
 	}
 	p := policyWith(tenant, large(5000, receive, false))
-	for filter, want := range map[string]*outcome{"#": &p.role(0).outcomes[0], "7/+": &p.role(0).outcomes[7], "a/#": nil, "+/y": tooManySteps} {
+	for filter, want := range map[string]*outcome{"#": &p.role(0).outcomes[0], "7/+": &p.role(0).outcomes[7], "a/#": nil, "+/y": nil} {
 		if got := p.withholds(filter); got != want {
 			t.Errorf("%s: withheld by %v, want %v", filter, got, want)
 		}
+	}
+	unrelated := large(5000, receive, false) // too many levels for the index
+	for i := range unrelated.Rules {
+		unrelated.Rules[i].Filter = strings.Repeat(fmt.Sprint(i, "/"), 6) + "x"
+	}
+	if got := policyWith(tenant, unrelated).withholds("+/+/+/+/+/+/y"); got != tooManySteps {
+		t.Errorf("withheld by %v", got)
 	}
 }
 

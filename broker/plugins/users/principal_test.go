@@ -2,6 +2,7 @@ package users
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -60,6 +61,31 @@ func TestPrincipal_FirstPasswordKeepsSessionUntilDeletion(t *testing.T) {
 	}
 }
 
+func TestPrincipal_ConnectionFromBeforeImport(t *testing.T) {
+	for _, online := range []bool{true, false} {
+		path := file(t, "ann:"+pwhash.New([]byte("pw-ann"), pwhash.NewSalt())+"\n")
+		r := start(t, brokertest.Options{ACL: "pattern #\n", Set: []string{"plugins.passwd=on", "passwd.password_file=" + path}}, "user add username=bob password=pw-bob")
+		watcher, p := r.connect("bob"), persistent(login("ann"))
+		watcher.Subscribe(1, "will")
+		p.Will = &packet.Will{Topic: "will", Delay: 600}
+		c, _ := r.Connect(p)
+		r.says("user import type=passwd path="+path, "Imported")
+		r.Set("plugins.passwd=off")
+		if n := r.RecheckAdmission(); n != 0 {
+			t.Fatalf("%d clients were disconnected", n)
+		}
+		if !online {
+			c.Close()
+			brokertest.Eventually(t, func() bool { return !r.annsSession().Left.IsZero() })
+		}
+		r.do("user delete username=ann", "user add username=ann password=other")
+		brokertest.Eventually(t, func() bool { return r.Registry.Len() == 1 })
+		watcher.Quiet()
+		r.Set("plugins.users=off")
+		watcher.Ended()
+	}
+}
+
 // The connection of a tenant's client with a large will is detached later, while the tenant has many commits.
 func TestPrincipal_DeletionEndsSessionWithLargeWill(t *testing.T) {
 	r := start(t, brokertest.Options{ACL: "pattern #\n", Plugins: []broker.Plugin{tenant.Plugin()}, Set: []string{"listener.tcp.default.mountpoint=acme"}},
@@ -95,6 +121,45 @@ func TestDelivery_GrantOfHookIsNotInherited(t *testing.T) {
 	c, _ := r.Connect(bob)
 	if c.Take(); !before.ByHook || r.annsSession().Subscriptions["a"].ByHook {
 		t.Errorf("%+v has become %+v", before, r.annsSession().Subscriptions)
+	}
+}
+
+func TestDelivery_GrantOfHookNeedsListenerWithHooks(t *testing.T) {
+	f := new(flaky)
+	f.works.Store(true)
+	o := rewriting(f)
+	r := start(t, o, sensorRole...)
+	r.leaveMessage()
+	r.Stop()
+	o.Set = append(o.Set, "listener.tcp.default.authz_plugins=acl")
+	r = start(t, o, sensorRole...)
+	c, ack := r.Connect(persistent(login("ann")))
+	if !ack.SessionPresent {
+		t.Fatal("the session is gone")
+	}
+	r.awaitSubscriptions("ann-1")
+	c.Quiet()
+}
+
+func TestDelivery_MovedMessageIsNotInherited(t *testing.T) {
+	o := rewriting(byPassword{}, "session_owner=any")
+	o.ACL = "user ann\ntopic a\n"
+	commands := append(slices.Clone(sensorRole), "user add username=cat password=pw-cat roles=r")
+	r := start(t, o, commands...)
+	r.leaveMessage()
+	c, _ := r.Connect(persistent(login("bob")))
+	c.Subscribe(1, "b")
+	c.Close()
+	brokertest.Eventually(t, func() bool { return !r.Registry.Get(mqtt.SessionKey{ClientID: "bob-1"}).Online() })
+	r.says("queue move client-id=ann-1 to=bob-1 --yes", "1 message")
+	r.Inject(&mqtt.Message{Topic: "b", QoS: 1})
+	r.Stop() // so that the queue is only in the store
+	r = start(t, o, commands...)
+	cat := persistent(login("cat"))
+	cat.ClientID = "bob-1"
+	c, _ = r.Connect(cat)
+	if got := c.Take().Topic; got != "b" {
+		t.Errorf("got %s", got)
 	}
 }
 
@@ -174,6 +239,52 @@ func TestTenant_ListenerAdmitsBoundSources(t *testing.T) {
 			warnings, findings := tenants.(broker.Warner).Warnings(r.Host.Config()), tenants.(broker.Examiner).Examine(t.Context(), r.Host.Config())
 			if want := strings.Count(x.plugins, "passwd"); len(warnings) != want || len(findings) != want {
 				t.Errorf("check says %v, doctor says %v", warnings, findings)
+			}
+		})
+	}
+}
+
+// A node can also learn of a tenant late, after a partition or a standalone start.
+func TestTenant_EarlierLoginsAreCheckedAgain(t *testing.T) {
+	const add, override = "tenant add mountpoint=acme", "listener.tcp.default.allow_anonymous_override"
+	anonymous := packet.Connect{ClientID: "guest", CleanStart: true}
+	for _, x := range []struct {
+		name, set string
+		login     packet.Connect
+		commands  []string
+		stays     bool
+	}{
+		{"stored user", "", login("ann"), []string{add}, true},
+		{"password file", "", login("bob"), []string{add}, false},
+		{"hook", "", withPassword(login("cat"), "other"), []string{add}, false},
+		{"shared source", "listener.tcp.default.auth_plugins=passwd", login("bob"), []string{add}, true},
+		{"another tenant", "", login("bob"), []string{"tenant add mountpoint=beta"}, true},
+		{"anonymous", "allow_anonymous=on", anonymous, []string{add}, true},
+		{"anonymous, closed before", "allow_anonymous=on", anonymous, []string{"set allow_anonymous=off", add}, false},
+		{"anonymous, closed later", "allow_anonymous=on", anonymous, []string{add, "set allow_anonymous=off"}, false},
+		{"anonymous, listener closed", override + "=on", anonymous, []string{add, "set " + override + "=off"}, false},
+		{"anonymous, no tenant", "allow_anonymous=on", anonymous, []string{"tenant add mountpoint=beta", "set allow_anonymous=off"}, true},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			o := rewriting(byPassword{}, append(brokertest.Passwords(t, "bob:pw-bob"), "listener.tcp.default.mountpoint=acme")...)
+			o.ACL, o.Set, o.Plugins = "pattern #\n", append(o.Set, strings.Fields(x.set)...), append(o.Plugins, tenant.Plugin())
+			r := start(t, o, "user add username=ann password=pw-ann mountpoint=acme")
+			c, _ := r.Connect(x.login)
+			c.Subscribe(1, "#")
+			for _, command := range x.commands {
+				if setting, is := strings.CutPrefix(command, "set "); is {
+					r.Set(setting)
+				} else {
+					r.do(command)
+				}
+			}
+			r.Inject(&mqtt.Message{Mountpoint: "acme", Topic: "secret", QoS: 1})
+			p, err := c.Receive()
+			if _, got := p.(*packet.Publish); got != x.stays {
+				t.Fatalf("got %+v, %v", p, err)
+			}
+			if !x.stays {
+				brokertest.Eventually(t, func() bool { return r.Registry.Len() == 0 })
 			}
 		})
 	}

@@ -174,3 +174,17 @@ func TestRewritten_AnotherUserResumesOnlyWithTheSameFilters(t *testing.T) {
 		}
 	}
 }
+
+func TestRewritten_DenyRuleOfTokenWithholds(t *testing.T) {
+	o, with := rewriting(onSubscribe(inAcme)), withTokens(brokertest.Options{})
+	o.Plugins, o.Set = append(o.Plugins, with.Plugins...), append(o.Set, "plugins.tokens=on", "plugins.tokens.priority=2")
+	r := start(t, o)
+	c, _ := r.Connect(token("ann", acl.Grants{Rules: []acl.Rule{{Filter: "acme/a/secret", Read: true, Deny: true}, {Filter: "a/#", Read: true},
+		{Filter: "#", Read: true, Deny: true}}}))
+	r.may(c, "sub a/#")
+	r.Inject(&mqtt.Message{Topic: "acme/a/secret"})
+	r.Inject(&mqtt.Message{Topic: "acme/a/public"})
+	if got := c.Take().Topic; got != "acme/a/public" {
+		t.Errorf("got %s", got)
+	}
+}
