@@ -89,6 +89,11 @@ func (s *Server) RecheckAdmission(cl *registry.Client) bool {
 		return false
 	}
 	v := s.admits(c.listener, c.info)
+	if v.Decision != hook.OK && s.refuseOutsider(c.listener, c.info) != nil { // its permit does not tell
+		if info, _ := cl.Info(false); info.Client == c.info && info.Will != nil {
+			cl.RefuseWill(info.Will)
+		}
+	}
 	if v.Decision == hook.OK || v.Outage != 0 || !s.DisconnectRevoked(cl, c.info) {
 		return false
 	}

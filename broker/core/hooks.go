@@ -170,7 +170,12 @@ func isAboutAnonymous(setting string) bool { return strings.Contains(setting, "a
 // recheckClients has all clients checked before their next message, and disconnects those that are no longer admitted. It does not block.
 func (b *Broker) recheckClients() {
 	b.Server.PermissionsChanged(hook.Scope{Everyone: true})
-	b.Go(func() { b.RecheckAdmission() })
+	b.Go(func() {
+		if lockUnless(&b.mu, b.stopping) { // a reload has applied all its settings then
+			b.mu.Unlock()
+			b.RecheckAdmission()
+		}
+	})
 }
 
 // RecheckAdmission calls conn.Server.RecheckAdmission for all clients, and returns how many it has disconnected.

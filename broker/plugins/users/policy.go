@@ -330,12 +330,15 @@ func (p policy) receive(topic string) *outcome {
 	return p.decide(receive, topic, &conditions{})
 }
 
-// withheldByOwn reports whether those keep a message from the client. A hook, a rewritten filter or an operator may bring one.
-func (p policy) withheldByOwn(topic string) bool {
-	if p.own == nil {
+// withheldByOwn reports whether a client's own deny rules keep a message from it. A hook, a rewritten filter or an operator may bring one.
+func withheldByOwn(c *hook.Client, topic string) bool {
+	grants := c.Grants()
+	own := grants.Compiled()
+	if own == nil || !own.Withholds {
 		return false
 	}
-	i := p.own.Deliver(&acl.Query{ID: &p.id, MaxSteps: p.stepLimit(topic)}, topic)
+	p := policy{keptPolicy: &keptPolicy{id: identityOf(c), grants: grants, own: own}} // policyOf would find the roles of an offline client each time
+	i := own.Deliver(&acl.Query{ID: &p.id, MaxSteps: p.stepLimit(topic)}, topic)
 	return i == acl.Exhausted || i != acl.NoMatch && p.grants.Rules[i].Deny
 }
 
@@ -393,7 +396,7 @@ func (p *plugin) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Ver
 // mayReceive implements hook.Plugin.MayReceive.
 func (p *plugin) mayReceive(c *hook.Client, topic string) bool {
 	s := p.current.Load()
-	if own := c.Grants().Compiled(); own != nil && own.Withholds && s.policyOf(c).withheldByOwn(topic) {
+	if withheldByOwn(c, topic) {
 		return false
 	}
 	if !s.realm(c.Key.Mountpoint).filters && !isControl(topic) {

@@ -269,6 +269,7 @@ func TestTenant_EarlierLoginsAreCheckedAgain(t *testing.T) {
 			o := rewriting(byPassword{}, append(brokertest.Passwords(t, "bob:pw-bob"), "listener.tcp.default.mountpoint=acme")...)
 			o.ACL, o.Set, o.Plugins = "pattern #\n", append(o.Set, strings.Fields(x.set)...), append(o.Plugins, tenant.Plugin())
 			r := start(t, o, "user add username=ann password=pw-ann mountpoint=acme")
+			x.login.Will = &packet.Will{Topic: "will", Payload: []byte("x"), Retain: true}
 			c, _ := r.Connect(x.login)
 			c.Subscribe(1, "#")
 			for _, command := range x.commands {
@@ -285,6 +286,7 @@ func TestTenant_EarlierLoginsAreCheckedAgain(t *testing.T) {
 			}
 			if !x.stays {
 				brokertest.Eventually(t, func() bool { return r.Registry.Len() == 0 })
+				r.says("retain show --mountpoint=acme", "!will")
 			}
 		})
 	}
