@@ -92,10 +92,13 @@ func jsonCost(text string) int64 {
 // smallHash is the memory of a hash, in KiB, that a tenant may use under any memory_limit.
 const smallHash = 4 << 10
 
-// checkHashMemory refuses a tenant's new hashes if logins with them could need more than a sixteenth of memory_limit.
-func (p *plugin) checkHashMemory(ctx context.Context, tx *shared.Tx) error {
+// maxHashRounds limits pwhash.Hash.Rounds for a tenant. On a busy node each waits for a processor, while the logins of others wait for the hash.
+const maxHashRounds = 128
+
+// checkHashCost refuses a tenant's new hashes if logins with them could need more than a sixteenth of memory_limit, or maxHashRounds.
+func (p *plugin) checkHashCost(ctx context.Context, tx *shared.Tx) error {
 	room := p.host.Load().RequestMemory().Capacity() / 2
-	if admin.Memory(ctx) == nil || room == 0 {
+	if admin.Memory(ctx) == nil {
 		return nil
 	}
 	most := max(smallHash, room>>10/int64(pwhash.Concurrency()))
@@ -106,7 +109,11 @@ func (p *plugin) checkHashMemory(ctx context.Context, tx *shared.Tx) error {
 		}
 		hash := decodeUser(c.New).hash
 		old, _ := splitUser(c.Old)
-		if h, _ := pwhash.ParseStored(hash); int64(h.Memory()) > most && old.hash != hash {
+		switch h, _ := pwhash.ParseStored(hash); {
+		case old.hash == hash:
+		case h.Rounds() > maxHashRounds:
+			return fmt.Errorf("the hash of the user %q has more than %d passes times lanes; set the password instead", name, maxHashRounds)
+		case room > 0 && int64(h.Memory()) > most:
 			return fmt.Errorf("the hash of the user %q needs more than %d KiB to check; set the password instead, or raise memory_limit", name, most)
 		}
 	}

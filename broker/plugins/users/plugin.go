@@ -211,7 +211,7 @@ func (p *plugin) tryUpdate(ctx context.Context, mountpoint string, edit func(edi
 		} else if err != nil {
 			return err
 		}
-		if err := p.checkHashMemory(ctx, tx); err != nil {
+		if err := p.checkHashCost(ctx, tx); err != nil {
 			return err
 		}
 		p.meter.Load().Check(ctx, tx)

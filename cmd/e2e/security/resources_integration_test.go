@@ -345,6 +345,7 @@ var resources = []resource{
 	{name: "costly hashes and filters", exhaust: func(x *tenant) bool {
 		hash := "$argon2id$v=19$m=65536,t=1,p=1$c2FsdHNhbHQ$" + strings.Repeat("A", 43)
 		return strings.Contains(fmt.Sprint(x.do("user/import", "source", "h:"+hash+"\n")), "KiB to check") &&
+			strings.Contains(fmt.Sprint(x.do("user/add", "username", "h", "hash", strings.Replace(hash, "65536,t=1,p=1", "128,t=9,p=16", 1))), "lanes") &&
 			strings.Contains(fmt.Sprint(x.do("session/show", "--payload", "~"+strings.Repeat(".*", 2000))), "may send") &&
 			strings.Contains(fmt.Sprint(x.do("retain/show", "--payload", "~a{999}b{999}")), "too large")
 	}},

@@ -191,3 +191,6 @@ func (h *Hash) Proof() uint64 {
 // SamePassword reports whether two proofs are of the same password. An upgraded hash keeps the salt
 // of the old one.
 func SamePassword(a, b uint64) bool { return a == b || a>>32 == b>>32 && a&1 != b&1 }
+
+// Rounds returns the passes times the lanes of Argon2id, which starts four goroutines for each. It is 0 for other hashes.
+func (h *Hash) Rounds() int { return int(h.passes) * int(h.lanes) }
