@@ -202,6 +202,9 @@ func (c *Conn) Receive(now time.Time, p []byte) (n int, park bool) {
 	c.reader.accountInput(now, len(p), n)
 	later, _ := c.ec.(engine.Postponer)
 	c.reader.endBatch(now, later)
+	if !sliceEnd.IsZero() && n > 0 {
+		c.spendSlice(sliceEnd)
+	}
 	park, idle := c.endReceive(now, n, arrived, stopped)
 	completed = true
 	c.reader.startWork(work)

@@ -69,6 +69,7 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 		releaseLarge, _ = c.awaitLargeTurn(context.Background(), account, gaveUp) // only the context could fail
 	}
 	account.Registering.Lock()
+	spendLogin(account)
 	release := sync.OnceFunc(func() {
 		account.Registering.Unlock()
 		releaseLarge()
@@ -89,6 +90,21 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 		return false
 	}
 	return true
+}
+
+// loginPauses is the number of its tenant's pauses that a client waits for at most.
+const loginPauses = 8
+
+// spendLogin counts a login as work of a tenant, between two of its pauses if possible.
+func spendLogin(account *tenancy.Account) {
+	for range loginPauses {
+		pause := account.Pause(time.Now())
+		if pause == 0 {
+			break
+		}
+		time.Sleep(pause + rand.N(commitPause)) // as in awaitsTenant
+	}
+	account.Spend(time.Now(), tenancy.LoginCost)
 }
 
 // awaitLargeTurn waits until the client is one of largeConnects, and then until its tenant's commits have room or it gives up. The

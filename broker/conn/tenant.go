@@ -107,6 +107,12 @@ func (c *Conn) sliceEnd() time.Time {
 	return time.Now().Add(tenantSlice)
 }
 
+// spendSlice counts the time of a Receive as work of the tenant.
+func (c *Conn) spendSlice(end time.Time) {
+	now := time.Now()
+	c.account().Spend(now, (tenantSlice+now.Sub(end)).Microseconds()*tenancy.MicrosecondCost)
+}
+
 // From maxParkedInput bytes of tenancy.Account.ParkedInput on, a tenant's connections read shortRead bytes at a time. The rest waits
 // in their sockets.
 const (
@@ -281,24 +287,25 @@ func whenCommitted(ctx context.Context, a *tenancy.Account, publish func()) erro
 	return nil
 }
 
-// awaitsTenant reports whether the packet with this first byte must wait for the tenant's batches or workers. Called with the lock held.
-func (c *Conn) awaitsTenant(now time.Time, first byte) bool {
+// awaitsTenant reports whether the first packet of some input must wait for the tenant's batches or workers. Called with the lock held.
+func (c *Conn) awaitsTenant(now time.Time, input []byte) bool {
 	a, pause := c.account(), commitPause
 	if a == nil {
 		return false
 	}
-	t := packet.Type(first >> 4)
+	t := packet.Type(input[0] >> 4)
 	commits := t == packet.TypePublish || t == packet.TypeSubscribe || t == packet.TypeUnsubscribe || t == packet.TypeAuth
 	// Acknowledgements are stored too, and the next message may be refused and stored for another member.
 	acks := t == packet.TypePuback || t == packet.TypePubrec || t == packet.TypePubrel || t == packet.TypePubcomp
-	waits := commits && a.Overcommitted(0) || acks && a.FarBehind()
+	congested := a.Pause(now)
+	waits := commits && a.Overcommitted(0) || acks && a.FarBehind() || congested > 0 && len(input) > minPacedInput
 	if !waits && commits && c.srv.overworked(a) && c.reservation() == nil {
 		waits, pause = true, workPause
 	}
 	if !waits || !c.accepted() {
 		return false
 	}
-	c.ensurePending().throttled = now.Add(rand.N(pause) + time.Millisecond) // at random, so that each gets its chance
+	c.ensurePending().throttled = now.Add(congested + rand.N(pause) + time.Millisecond) // at random, so that each gets its chance
 	return true
 }
 

@@ -610,3 +610,38 @@ func TestTenant_UnknownWithoutRecords(t *testing.T) {
 		})
 	}
 }
+
+func TestTenant_PausesWhileItCongestsTheNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := withTenant(t, brokertest.Options{})
+		c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true})
+		a := b.Tenants.Of("acme")
+		b.Tenants.Committed(time.Now(), 0) // the base latency
+		for _, x := range []struct {
+			name  string
+			waits bool
+			do    func()
+		}{
+			{"one ping", false, c.Quiet},
+			{"publish", true, func() { c.Publish(packet.Publish{Topic: "t", QoS: 1}) }},
+			{"login", true, func() { b.Connect(packet.Connect{ClientID: "d", CleanStart: true}) }},
+			{"many pings", true, func() {
+				c.Raw([]byte(strings.Repeat("\xc0\x00", 100)))
+				for range 100 {
+					brokertest.Next[*packet.Pingresp](c)
+				}
+			}},
+		} {
+			for a.Pause(time.Now()) == 0 {
+				timetest.Sleep(time.Second / 4)
+				b.Tenants.Committed(time.Now(), time.Second)
+				a.Spend(time.Now(), 100<<20)
+			}
+			began, pause := time.Now(), a.Pause(time.Now())
+			x.do()
+			if took := time.Since(began); (took >= pause) != x.waits {
+				t.Errorf("%s: %v during a pause of %v", x.name, took, pause)
+			}
+		}
+	})
+}

@@ -7,7 +7,7 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// commitMeter keeps tenancy.Account.Uncommitted. All commits pass through it, so no writer can omit the charge.
+// commitMeter keeps tenancy.Account.Uncommitted, and reports commits for congestion control. All commits pass through it, so no writer can omit the charge.
 type commitMeter struct {
 	store.Store
 	tenants *tenancy.Accounts
@@ -33,13 +33,25 @@ func (m commitMeter) Commit(b *store.Batch, done func(error)) {
 		}
 	}
 	b.Sizes(charge)
+	appends := map[string]int64{} // by mountpoint
 	for i := range b.Ops {
-		if op := &b.Ops[i]; op.Kind == store.Complete || op.Kind == store.Assign || op.Kind == store.Release {
+		switch op := &b.Ops[i]; op.Kind {
+		case store.Complete, store.Assign, store.Release:
 			charge(op.Key.Mountpoint, lookupBytes+int(op.Reads)/readsPerWrite)
+		case store.Append:
+			appends[op.Entry.Message.Mountpoint]++
 		}
 	}
 	began := time.Now()
+	for mountpoint, n := range appends {
+		m.tenants.Of(mountpoint).Spend(began, n*tenancy.AppendCost)
+	}
+	for a, bytes := range charges {
+		a.Spend(began, bytes)
+	}
 	m.Store.Commit(b, func(err error) {
+		now := time.Now()
+		m.tenants.Committed(now, now.Sub(began))
 		for a, bytes := range charges {
 			a.Rest(bytes, began)
 			a.Uncommitted.Add(-bytes)

@@ -2296,7 +2296,7 @@ modules:
       - name: lmqTenantThrottledTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.9
         type: counter
-        help: "Messages after which a publisher had to wait because of the tenant's max_message_rate. The sum of all rows."
+        help: "Messages after which a publisher had to wait because of the tenant's max_message_rate, or because the tenant congests the node. The sum of all rows."
       - name: lmqTenantMessagesDroppedTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.10
         type: counter
@@ -2356,7 +2356,7 @@ modules:
       - name: lmqTenantThrottled
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.10
         type: counter
-        help: "Messages after which a publisher had to wait because of the tenant's max_message_rate."
+        help: "Messages after which a publisher had to wait because of the tenant's max_message_rate, or because the tenant congests the node."
         indexes:
           - {labelname: lmqTenantMountpoint, type: DisplayString}
       - name: lmqTenantMessagesDropped

@@ -40,6 +40,8 @@ type Accounts struct {
 	mu       sync.Mutex                          // serializes Update
 	whenFull atomic.Int64                        // of the broker
 	outside  Pacer                               // of all mountpoints that are not tenants
+
+	congestion congestion
 }
 
 // Of returns the account of a mountpoint, or nil.
@@ -76,7 +78,7 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1), Loading: make(Semaphore, 2),
 				Redistributing: make(Semaphore, 1), HandingOver: make(Semaphore, 1), Ending: make(Semaphore, 1),
 				Reviewing: make(Semaphore, 1), Reauthorizing: make(Semaphore, 8),
-				Registering: make(Semaphore, 64), absentNodes: s.AbsentNodes, diskRest: s.DiskRest}
+				Registering: make(Semaphore, 64), absentNodes: s.AbsentNodes, diskRest: s.DiskRest, work: workMeter{accounts: s}}
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
 			all[mountpoint].paidUntil.Store(0)
@@ -136,6 +138,7 @@ type Account struct {
 	timed     atomic.Int64 // running calls of IfTimeLeft
 	later     Queue
 	pacer     Pacer
+	work      workMeter
 }
 
 // farBehind is twice the bytes of Uncommitted at which publishers pause.

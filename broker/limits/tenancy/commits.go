@@ -20,9 +20,16 @@ func (a *Account) CommitLoad() int64 { return a.Uncommitted.Load() + a.Surcharge
 // MaxCommitLoad is the CommitLoad from which a tenant's writers pause, because all clients wait for the same store.
 const MaxCommitLoad = 4 << 20
 
-// Overcommitted reports whether the tenant reaches MaxCommitLoad with so many more bytes. It is false for nil.
+// Overcommitted reports whether the tenant reaches MaxCommitLoad with so many more bytes. A Pause counts as that load. It is false for nil.
 func (a *Account) Overcommitted(more int) bool {
-	return a != nil && a.CommitLoad()+int64(more) >= MaxCommitLoad
+	if a == nil {
+		return false
+	}
+	load := a.CommitLoad()
+	if a.work.pausedUntil.Load() != 0 {
+		load = max(load, MaxCommitLoad)
+	}
+	return load+int64(more) >= MaxCommitLoad
 }
 
 // AwaitCommits waits while the tenant is Overcommitted, or returns the error of ctx. It returns at once for nil.

@@ -50,7 +50,7 @@ func (p *plugin) Metrics() []metric.Definition {
 		{Name: "tenant_messages_received", Field: "Received", Unit: "messages", Help: "Messages that clients of a tenant have published and the broker has accepted."},
 		{Name: "tenant_deliveries", Field: "Deliveries", Unit: "messages", Help: "Deliveries that these messages have caused. Another node counts as one receiver."},
 		{Name: "tenant_connections_refused", Field: "ConnectionsRefused", Unit: "connections", Help: "Clients that were refused because of the tenant's max_connections."},
-		{Name: "tenant_throttled", Field: "Throttled", Unit: "messages", Help: "Messages after which a publisher had to wait because of the tenant's max_message_rate."},
+		{Name: "tenant_throttled", Field: "Throttled", Unit: "messages", Help: "Messages after which a publisher had to wait because of the tenant's max_message_rate, or because the tenant congests the node."},
 		{Name: "tenant_messages_dropped", Field: "Dropped", Unit: "messages", Help: "Messages for clients of a tenant that were dropped, for any reason."},
 		{Name: "tenant_retain_refused", Field: "RetainRefused", Unit: "messages", Help: "Messages that were not retained because of the tenant's max_retained_bytes."},
 	}

@@ -90,7 +90,11 @@ func (o *Local) Subscribed(key mqtt.SessionKey, sub mqtt.Subscription, before, n
 		}
 		if present || !o.postpone(key.Mountpoint, x) {
 			o.subs = append(o.subs, subscription{x.key, sub, present})
-			o.charge(key.Mountpoint, len(x.key))
+			bytes := len(x.key)
+			if before != nil {
+				bytes += table.RewriteBytes(bytes)
+			}
+			o.charge(key.Mountpoint, bytes)
 		}
 	}
 	o.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -30,11 +31,12 @@ type records struct {
 	meter    meter
 	unsent   unsent
 	unstored unstored
+	costs    costs // of b
 	b        store.Batch
 	started  bool // else this incarnation may yet be refused, and must not change the store
 
 	// The changes that are not in b yet:
-	pages map[page]struct{}
+	pages map[page]*tenancy.Account // with the tenant whose record has changed last, or nil
 	marks map[membership.Node]gossip.Marks
 	// urgent is set if a change must be submitted ahead of what follows from it, see mayWait.
 	urgent bool
@@ -56,7 +58,7 @@ func Stored(st store.Reader) (*gossip.Memory, error) {
 
 // openRecords reads what a store has.
 func openRecords(st store.Reader) (*records, error) {
-	r := &records{pages: map[page]struct{}{}, marks: map[membership.Node]gossip.Marks{}}
+	r := &records{costs: costs{}, pages: map[page]*tenancy.Account{}, marks: map[membership.Node]gossip.Marks{}}
 	logs := map[gossip.Log][]gossip.Record{}
 	var bad error
 	read := func(name string, value []byte) bool {
@@ -77,7 +79,7 @@ func openRecords(st store.Reader) (*records, error) {
 			logs[l] = append(logs[l], x)
 			if isPaged(&x) { // another version has drawn the line elsewhere
 				r.b.DropRecord(name)
-				r.pages[pageOf(l, &x)] = struct{}{}
+				r.pages[pageOf(l, &x)] = nil
 			}
 		case format.GossipMarks, format.IncarnationMarks:
 			l.Durable = name[:1] == format.GossipMarks
@@ -153,8 +155,9 @@ func (r *records) Mark(l gossip.Log, m gossip.Marks) {
 
 // completeBatch adds the changed pages and marks to b.
 func (r *records) completeBatch() {
-	for p := range r.pages {
+	for p, tenant := range r.pages {
 		r.scratch = r.appendPage(r.scratch[:0], p)
+		r.costs.add(tenant, len(r.scratch))
 		if len(r.scratch) == 0 {
 			r.b.DropRecord(p.name())
 		} else {
@@ -165,7 +168,7 @@ func (r *records) completeBatch() {
 		r.b.PutRecord(format.NodeName(format.GossipMarks, n), appendLogMarks(m))
 	}
 	if len(r.pages) > pageSpan { // a cleared map would keep its size, and be slow to walk
-		r.pages = map[page]struct{}{}
+		r.pages = map[page]*tenancy.Account{}
 	}
 	clear(r.pages)
 	clear(r.marks)
@@ -213,6 +216,7 @@ func (r *records) Put(l gossip.Log, x gossip.Record) {
 	default:
 		v := x.Stamp.Append(append(binary.AppendUvarint(nil, uint64(x.Seq)), byte(x.Op)))
 		r.b.PutRecord(recordName(l, x.Kind, x.Key), append(v, x.Value...))
+		r.costs.add(r.tenantOf(&x), recordBytes+len(x.Key)+len(x.Value))
 	}
 	r.meter.charge(&x, 1)
 	r.unsent.add(l, &x)
@@ -220,12 +224,17 @@ func (r *records) Put(l gossip.Log, x gossip.Record) {
 	r.Memory.Put(l, x)
 }
 
+// tenantOf returns the account for a record, or nil.
+func (r *records) tenantOf(x *gossip.Record) *tenancy.Account {
+	return r.unstored.tenants.Of(mountpointOf(x.Key))
+}
+
 // maxUnsaved is the number of changed pages that are stored without a call of Table.Save.
 const maxUnsaved = 256
 
 // touch notes that the page of a record is about to change.
 func (r *records) touch(l gossip.Log, x *gossip.Record) {
-	r.pages[pageOf(l, x)] = struct{}{}
+	r.pages[pageOf(l, x)] = r.tenantOf(x)
 	r.urgent = r.urgent || len(r.pages) >= maxUnsaved || !r.mayWait(l, x.Kind, x.Key)
 }
 

@@ -239,6 +239,7 @@ func (t *Table) commit() {
 	case t.disk.started && (t.disk.urgent || len(b.Ops)+len(t.waiting) > 0):
 		t.disk.completeBatch()
 		t.disk.unstored.charge(b)
+		t.disk.costs.charge(b)
 		for _, done := range t.waiting {
 			b.Then(done)
 		}

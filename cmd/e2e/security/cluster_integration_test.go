@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
+	mathrand "math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -22,34 +24,48 @@ func TestAcceptance_ResourcesOfCluster(t *testing.T) {
 	t.Run("queued", func(t *testing.T) { floodCluster(t, largestMessages(false)) })
 	t.Run("token rules", func(t *testing.T) { floodCluster(t, changingTokens) })
 	t.Run("leaving members", func(t *testing.T) { floodCluster(t, leavingMembers) })
+	t.Run("scattered subscriptions", func(t *testing.T) { floodCluster(t, scatteredSubscriptions) })
+	t.Run("presence churn", func(t *testing.T) {
+		floodCluster(t, presenceChurn, "plugins.events=on", "presence.all.clients=*", "presence.all.mountpoint=acme")
+	})
 }
 
 // clusterFlood starts the clients of the greedy tenant in floods.
 type clusterFlood func(x *e2etest.Cluster, acme *tenant, floods *sync.WaitGroup)
 
-func floodCluster(t *testing.T, flood clusterFlood) {
-	const limit = 512 << 20
+func floodCluster(t *testing.T, flood clusterFlood, set ...string) {
+	const limit, patience = 512 << 20, 3 * time.Second
 	x := e2etest.NewCluster(t)
 	x.Replicas, x.Set = 3, []string{fmt.Sprint("memory_limit=", limit), "admin.rate_limit=0", "listener.tcp.acme=127.0.0.1:0",
 		"listener.tcp.acme.mountpoint=acme", "listener.tcp.beta=127.0.0.1:0", "listener.tcp.beta.mountpoint=beta",
 		"plugins.jwt=on", "jwt.a.secret=" + tokenSecret, "jwt.a.mountpoint=acme"}
+	x.Set = append(x.Set, set...)
 	x.Start(1, 2, 3)
 	x.AwaitConverged()
 	x.AwaitReplicated()
 	acme, beta := newTenant(t, x.Nodes[1], "acme"), newTenant(t, x.Nodes[1], "beta")
 	for _, owner := range []*tenant{acme, beta} {
-		owner.check(owner.do("user/import", "source", "user "+owner.user+"\ntopic #\n"))
+		owner.check(owner.do("user/import", "source", "user "+owner.user+"\ntopic #\ntopic read $SYS/#\n"))
 	}
 	var floods sync.WaitGroup
 	flood(x, acme, &floods)
 	done := make(chan struct{})
 	go func() { floods.Wait(); close(done) }()
-	for i := 0; !over(done); i++ {
+	var rounds []time.Duration
+	for i := 0; i == 0 || !over(done); i++ {
+		began := time.Now()
 		beta.broker = x.Nodes[1+i%3]
 		if err := beta.work(); err != nil {
 			t.Errorf("the other tenant: %v", err)
 		}
+		rounds = append(rounds, time.Since(began).Round(time.Millisecond))
 		time.Sleep(100 * time.Millisecond)
+	}
+	slices.Sort(rounds)
+	median := rounds[len(rounds)/2]
+	t.Logf("rounds of the other tenant: median %v, longest %v", median, slices.Max(rounds))
+	if median > patience {
+		t.Errorf("most rounds of the other tenant took more than %v", patience)
 	}
 	for _, node := range x.Nodes[1:4] {
 		checkPeakMemory(t, node, limit)
@@ -121,4 +137,51 @@ func leavingMembers(_ *e2etest.Cluster, acme *tenant, floods *sync.WaitGroup) {
 			acme.check(cmp.Or(away.subscribe("$share/g/"+name), away.Close(), member.Close()))
 		}
 	})
+}
+
+// presenceChurn connects and disconnects clients, while persistent sessions that do not read watch their presence and events.
+func presenceChurn(x *e2etest.Cluster, acme *tenant, floods *sync.WaitGroup) {
+	for i := range 150 {
+		acme.broker = x.Nodes[1+i%3]
+		c, err := acme.connect(packet.Connect{SessionExpiry: 3600})
+		acme.check(err)
+		acme.check(c.Send(subscribePacket("$SYS/presence/#", "$SYS/brokers/#")))
+	}
+	end := time.Now().Add(40 * time.Second)
+	for i := range 30 {
+		device := *acme
+		device.broker = x.Nodes[1+i%3]
+		floods.Go(func() {
+			for time.Now().Before(end) {
+				if c, _ := device.connect(packet.Connect{}); c.Conn != nil { // it may be refused
+					_ = c.Close()
+				}
+			}
+		})
+	}
+}
+
+// scatteredSubscriptions changes long subscriptions in random order, so that each rewrites another page of the cluster's records.
+func scatteredSubscriptions(x *e2etest.Cluster, acme *tenant, floods *sync.WaitGroup) {
+	end := time.Now().Add(30 * time.Second)
+	for i := range 12 {
+		acme.broker = x.Nodes[1+i%3]
+		c, err := acme.connect(packet.Connect{ClientID: fmt.Sprint(i), SessionExpiry: 3600})
+		acme.check(err)
+		filters := make([]string, 2000)
+		for k := range filters {
+			for range 9 {
+				filters[k] += rand.Text()
+			}
+		}
+		floods.Go(func() {
+			for err := c.subscribe(filters...); err == nil && time.Now().Before(end); {
+				p := subscribePacket()
+				for range 60 {
+					p.Topics = append(p.Topics, packet.TopicFilter{Filter: filters[mathrand.N(len(filters))], QoS: mathrand.N[mqtt.QoS](3)})
+				}
+				err = c.exchange(p)
+			}
+		})
+	}
 }

@@ -1,0 +1,147 @@
+package tenancy
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/beat"
+)
+
+// MaxCommitLoad and Account.Processors bound what a tenant has in progress, but not how busy it keeps the node. Compactions and replicas
+// work after the commit, and under a steady flood every commit is slow. So the latency of commits controls a rate of work, which each
+// tenant may use. It falls while they are slower than without that load, and rises otherwise. A tenant that needs less never notices.
+//
+// Source: Dukkipati, "Rate Control Protocol", 2007; RFC 6817 for the base latency.
+
+// Work is measured in bytes that are written to the store. These are the equivalents of other work, from profiles of a cluster.
+const (
+	AppendCost      = 512      // adding a message to a queue, besides its size
+	LoginCost       = 16 << 10 // attaching a client to its session, and detaching it
+	MicrosecondCost = 20       // handling packets
+)
+
+const (
+	controlPeriod = 250 * time.Millisecond
+	minRate       = 4 << 20 // per second, like the next two
+	maxRate       = 4 << 30 // above which there is no limit
+	// The step lets the rates of nodes converge that slow each other down.
+	rateStep, rateIncrease, rateDecrease = 512 << 10, 1.05, 0.7
+
+	// A node is congested if commits take tolerableDelay more than twice the base latency.
+	tolerableDelay = 70 * time.Millisecond
+	// basePeriods is the number of periods whose lowest latency is the base. Compactions go on for a while after a flood.
+	basePeriods = 20
+	// usagePeriods smooths the usage of a tenant, which has pauses.
+	usagePeriods = 4
+
+	workBurst = 100 * time.Millisecond // at the rate
+	maxPause  = time.Second
+)
+
+// congestion controls the rate. Its lock is a leaf. The zero value has no limit.
+type congestion struct {
+	mu   sync.Mutex
+	rate float64 // 0 = unlimited
+	// base is the latency for which tenants are not to blame: that of the disk, the network and other mountpoints.
+	base   time.Duration
+	recent []time.Duration // the latencies of the last basePeriods
+
+	// The present period:
+	began   time.Time
+	latency time.Duration // the sum for its commits
+	commits int
+}
+
+// workMeter is the part of an Account for congestion.
+type workMeter struct {
+	accounts    *Accounts
+	spent       atomic.Int64 // in the present period
+	usage       float64      // per second; guarded by congestion.mu
+	rate        atomic.Int64 // 0 = unlimited
+	paidUntil   atomic.Int64 // see addDebt
+	pausedUntil atomic.Int64 // a beat.Stamp; 0 = it is not paused
+}
+
+// Spend counts work of the tenant. Above its rate, the tenant gets a Pause. It does not block, and does nothing for nil.
+func (a *Account) Spend(now time.Time, cost int64) {
+	if a == nil {
+		return
+	}
+	w := &a.work
+	w.spent.Add(cost)
+	rate := w.rate.Load()
+	if rate == 0 || w.pausedUntil.Load() != 0 { // work that cannot pause, such as expiry, must not stop its clients for good
+		return
+	}
+	debt := addDebt(&w.paidUntil, now, min(maxPause, time.Duration(float64(cost)/float64(rate)*float64(time.Second))))
+	if debt > workBurst && w.pausedUntil.CompareAndSwap(0, beat.Stamp(now)+int64(debt)) {
+		a.Throttled.Add(1)
+		time.AfterFunc(debt, func() {
+			w.pausedUntil.Store(0)
+			w.accounts.observe(time.Now(), 0, 0) // the rate must also rise without commits
+		})
+	}
+}
+
+// Pause returns how long the tenant's clients must wait because the node is congested. The tenant is Overcommitted meanwhile.
+func (a *Account) Pause(now time.Time) time.Duration {
+	if until := a.work.pausedUntil.Load(); until != 0 {
+		return max(time.Millisecond, time.Duration(until-beat.Stamp(now)))
+	}
+	return 0
+}
+
+// Committed notes the latency of a commit of any mountpoint.
+func (s *Accounts) Committed(now time.Time, latency time.Duration) { s.observe(now, latency, 1) }
+
+func (s *Accounts) observe(now time.Time, latency time.Duration, commits int) {
+	c := &s.congestion
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.latency, c.commits = c.latency+latency, c.commits+commits
+	period := now.Sub(c.began)
+	if period < controlPeriod {
+		return
+	}
+	periods, peak := float64(period)/float64(controlPeriod), 0.0
+	for _, a := range s.All() {
+		w := &a.work
+		w.usage += (float64(w.spent.Swap(0))/period.Seconds() - w.usage) * min(1, periods/usagePeriods)
+		peak = max(peak, w.usage)
+	}
+	c.adjust(periods, peak)
+	for _, a := range s.All() {
+		if a.work.usage < peak*rateDecrease { // pauses do not stop all work, so the heaviest tenant may exceed the rate
+			a.work.rate.Store(0)
+		} else {
+			a.work.rate.Store(int64(c.rate))
+		}
+	}
+	c.began, c.latency, c.commits = now, 0, 0
+}
+
+// adjust sets the rate after some periods. peak is the highest usage of a tenant.
+func (c *congestion) adjust(periods, peak float64) {
+	var latency time.Duration
+	if c.commits > 0 {
+		latency = c.latency / time.Duration(c.commits)
+		c.recent = append(c.recent[max(0, len(c.recent)+1-basePeriods):], latency)
+		if least := slices.Min(c.recent); least < c.base || peak <= minRate || c.rate == minRate {
+			c.base = least
+		}
+	}
+	if latency > 2*c.base+tolerableDelay && peak > minRate {
+		if c.rate != 0 {
+			peak = min(peak, c.rate)
+		}
+		c.rate = max(minRate, peak*rateDecrease)
+	} else if c.rate != 0 {
+		c.rate = c.rate*math.Pow(rateIncrease, periods) + rateStep*periods
+	}
+	if c.rate > maxRate {
+		c.rate = 0
+	}
+}
