@@ -71,8 +71,7 @@ type window struct {
 
 	groupQueue *mqtt.SessionKey // see State.GroupQueue
 
-	regrow   uint8 // logarithm of the capacity that a list begins with after a long one was released
-	traced   bool  // a traced message was sent; otherwise an acknowledgement need not fetch its message from memory
+	traced   bool // a traced message was sent; otherwise an acknowledgement need not fetch its message from memory
 	timer    ackTimer
 	arrivals *[]arrival // those before State.arrival, the oldest first; nil = none
 }
@@ -156,8 +155,7 @@ func (w *window) makeRoom() {
 	if n := len(w.list); w.live < n/2 {
 		w.sweep()
 	} else {
-		w.resize(max(1<<w.regrow, 2*n))
-		w.regrow = 0
+		w.resize(max(1, 2*n)) // not by an earlier size, or one message could allocate that for each of its receivers
 	}
 }
 
@@ -195,8 +193,8 @@ func (s *State) ReplacementBytes(size func([]byte) int) (n int) {
 // windowLists has the memory of windows that have grown or become empty.
 var windowLists queue.Pool[inflight]
 
-// maxRegrow limits window.regrow.
-const maxRegrow = 10
+// longWindow is the capacity above which a list shrinks before it is empty.
+const longWindow = 1 << 10
 
 // resize moves the list to one of capacity n, which is 0 or a power of two.
 func (w *window) resize(n int) {
@@ -242,13 +240,11 @@ func (w *window) done(f *inflight) {
 	}
 	switch {
 	case w.head == len(w.list):
-		used := len(w.list)
 		w.list, w.head = w.list[:0], 0
 		if cap(w.list) > 256 {
-			w.regrow = uint8(min(bits.Len(uint(used-1)), maxRegrow))
 			w.resize(0)
 		}
-	case cap(w.list) > 1<<maxRegrow && w.live < cap(w.list)/8:
+	case cap(w.list) > longWindow && w.live < cap(w.list)/8:
 		w.shrink()
 	}
 }

@@ -217,9 +217,15 @@ func TestWindow_Capacity(t *testing.T) {
 	}
 	expect("after small batches", 32)
 	batch(60_000)
-	expect("after a large one", 1<<maxRegrow)
+	expect("after a large one", longWindow)
 	(&State{window: w}).Shrink()
 	expect("after Shrink", 2)
+	w.done(w.find(1))
+	batch(600)
+	w.add(it, stepSent, false)
+	if cap(w.list) > 2 {
+		t.Errorf("the first message after a burst has allocated room for %d", cap(w.list))
+	}
 }
 
 // TestReplacementBytes: a copy with another topic counts, and its payload only if that is a copy too.
