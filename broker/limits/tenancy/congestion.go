@@ -28,7 +28,7 @@ const (
 	minRate       = 4 << 20 // per second, like the next two
 	maxRate       = 4 << 30 // above which there is no limit
 	// The step lets the rates of nodes converge that slow each other down.
-	rateStep, rateIncrease, rateDecrease = 512 << 10, 1.05, 0.7
+	rateStep, rateIncrease, rateDecrease = 512 << 10, 1.1, 0.7
 
 	// A node is congested if commits take tolerableDelay more than twice the base latency.
 	tolerableDelay = 70 * time.Millisecond
@@ -53,6 +53,10 @@ type congestion struct {
 	began   time.Time
 	latency time.Duration // the sum for its commits
 	commits int
+	// waits is the integral of the latency over the time with commits in progress, in square seconds. The mean of the commits would
+	// not fall with the rate, because a tenant makes most of them in bursts between its pauses.
+	waits      float64
+	lastCommit time.Time
 }
 
 // workMeter is the part of an Account for congestion.
@@ -102,6 +106,9 @@ func (s *Accounts) observe(now time.Time, latency time.Duration, commits int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.latency, c.commits = c.latency+latency, c.commits+commits
+	if commits > 0 && now.After(c.lastCommit) {
+		c.waits, c.lastCommit = c.waits+latency.Seconds()*min(latency, now.Sub(c.lastCommit)).Seconds(), now
+	}
 	period := now.Sub(c.began)
 	if period < controlPeriod {
 		return
@@ -120,20 +127,19 @@ func (s *Accounts) observe(now time.Time, latency time.Duration, commits int) {
 			a.work.rate.Store(int64(c.rate))
 		}
 	}
-	c.began, c.latency, c.commits = now, 0, 0
+	c.began, c.latency, c.commits, c.waits = now, 0, 0, 0
 }
 
 // adjust sets the rate after some periods. peak is the highest usage of a tenant.
 func (c *congestion) adjust(periods, peak float64) {
-	var latency time.Duration
 	if c.commits > 0 {
-		latency = c.latency / time.Duration(c.commits)
+		latency := c.latency / time.Duration(c.commits)
 		c.recent = append(c.recent[max(0, len(c.recent)+1-basePeriods):], latency)
 		if least := slices.Min(c.recent); least < c.base || peak <= minRate || c.rate == minRate {
 			c.base = least
 		}
 	}
-	if latency > 2*c.base+tolerableDelay && peak > minRate {
+	if c.waits/(periods*controlPeriod.Seconds()) > (2*c.base+tolerableDelay).Seconds() && peak > minRate {
 		if c.rate != 0 {
 			peak = min(peak, c.rate)
 		}
