@@ -1,11 +1,13 @@
 package conn
 
 import (
+	"context"
 	"log/slog"
 	"math"
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/session/registry"
@@ -28,8 +30,12 @@ func (c *Conn) loadBacklog() {
 		if !ok {
 			return
 		}
+		endTurn := c.awaitLoadTurn()
+		if endTurn == nil {
+			return
+		}
 		memory := backlogPages.Get(session.LoadPage)
-		page, err := c.readBacklog(want, memory[:0])
+		page, err := c.readBacklog(want, memory[:0], endTurn)
 		progress := c.backlogLoaded(want, page, err)
 		clear(page)
 		backlogPages.Put(memory)
@@ -71,7 +77,7 @@ type backlogRange struct {
 // message. The zero value is ready.
 type loadSlots struct {
 	once sync.Once
-	used chan struct{}
+	used tenancy.Semaphore
 }
 
 const (
@@ -85,34 +91,47 @@ const (
 // backlogPages has the memory for readBacklog.
 var backlogPages queue.Pool[store.Entry]
 
-// readBacklog reads one page into an empty list, and counts its memory.
-func (c *Conn) readBacklog(want backlogRange, page []store.Entry) (_ []store.Entry, err error) {
-	slots, bytes := &c.srv.loads, 0
-	slots.once.Do(func() { slots.used = make(chan struct{}, maxLoaders) })
-	release := func() { <-slots.used }
-	if a := c.account(); a != nil {
-		a.Loading.Lock()
+// awaitLoadTurn waits until the connection may read a page, or has ended; end is then nil. Otherwise the caller calls it with the bytes that
+// it has read.
+func (c *Conn) awaitLoadTurn() (end func(bytes int)) {
+	slots, a, ended := &c.srv.loads, c.account(), c.info.WaitContext(context.Background()).Done()
+	slots.once.Do(func() { slots.used = make(tenancy.Semaphore, maxLoaders) })
+	confined := false
+	if a == nil {
+		if !slots.used.LockUnless(ended) {
+			return nil
+		}
+	} else {
+		if !a.Loading.LockUnless(ended) {
+			return nil
+		}
 		cl := c.lock()
-		confined := cl.OverAllowance()
+		confined = cl.OverAllowance()
 		c.unlock(cl)
-		release = func() {
-			<-slots.used
+		slots.used.Lock()
+	}
+	return func(bytes int) {
+		release := func() {
+			slots.used.Unlock()
 			if confined {
 				time.AfterFunc(time.Duration(bytes)*time.Second/confinedLoadRate, a.Loading.Unlock)
-			} else {
+			} else if a != nil {
 				a.Loading.Unlock()
 			}
 		}
-	}
-	slots.used <- struct{}{}
-	defer func() {
 		c.srv.Pressure.AddReceived(bytes)
 		if bytes >= 2*session.LoadBytes && c.srv.Pressure.Allowance() > 0 {
 			time.AfterFunc(loadPause, release)
-			return
+		} else {
+			release()
 		}
-		release()
-	}()
+	}
+}
+
+// readBacklog reads one page into an empty list, and ends the turn of awaitLoadTurn.
+func (c *Conn) readBacklog(want backlogRange, page []store.Entry, endTurn func(bytes int)) (_ []store.Entry, err error) {
+	bytes := 0
+	defer func() { endTurn(bytes) }()
 	_, err = c.srv.StoreReader.Queue(c.info.Key, want.after, func(e store.Entry) bool {
 		// Messages that have come since are committed in any order: the store may lack one and have the next.
 		if e.Number >= want.before || e.Number > want.newest {

@@ -66,7 +66,7 @@ func (c *Conn) footprint() int64 {
 }
 
 var tenantMemoryFull = hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage,
-	Reason: "the tenant or its user has reached its share of memory_limit (see ledger show); close connections, or raise the limit"}
+	Reason: "the tenant or its user has reached its share of memory_limit, or its max_memory (see ledger show); close connections, or raise the limit"}
 
 // hasRoomForPrincipal reports whether a client's principal is charged already, or its tenant may have another one. A principal stays in
 // memory as long as any of its messages is stored, which cannot always be refused.

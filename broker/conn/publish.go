@@ -10,10 +10,12 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/span"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -477,9 +479,16 @@ func (in *reader) disconnectSetting() (key string, closes bool) {
 	return "", false
 }
 
-// spawn runs f in a goroutine of its own. A panic ends this connection, not the broker.
+// spawn runs f in a goroutine of its own. A panic ends this connection, not the broker. A tenant is charged for the goroutine, which may
+// wait for longer than the connection lasts.
 func (c *Conn) spawn(f func()) {
+	var memory *ledger.Hold
+	if c.client.Load() != nil && c.account() != nil {
+		memory = c.srv.connectionMemory.Hold(registry.Payer(c.info))
+		memory.Charge(workerBytes)
+	}
 	c.srv.tasks.Go(func() {
+		defer memory.Close()
 		defer func() {
 			if r := recover(); r != nil {
 				c.panicked(r)

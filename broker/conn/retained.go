@@ -108,7 +108,7 @@ func (c *Conn) sendRetained() {
 	for most := retainPage; ; {
 		a := c.account()
 		if a.Overcommitted(0) {
-			_ = whenCommitted(context.Background(), a, func() {}) // only the context could fail
+			_ = whenCommitted(c.info.WaitContext(context.Background()), a, func() {}) // if the connection has ended, it has no further job
 		}
 		job, ok := c.nextRetainJob()
 		if !ok {

@@ -645,3 +645,34 @@ func TestTenant_PausesWhileItCongestsTheNode(t *testing.T) {
 		}
 	})
 }
+
+func TestTenant_EndedConnectionStopsWaitingForItsBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, login := withTenant(t, brokertest.Options{}), packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60}
+		charged := func() int64 {
+			timetest.Sleep(2 * time.Second)
+			pools := b.Ledger.Pools()
+			return pools[slices.IndexFunc(pools, func(p *ledger.Pool) bool { return p.Budget().Name == "connection_memory" })].Used()
+		}
+		c, _ := b.Connect(login)
+		c.Subscribe(1, "t")
+		idle := charged()
+		c.Close()
+		charged()
+		b.Inject(&mqtt.Message{Mountpoint: "acme", Topic: "t", QoS: 1, Payload: make([]byte, 200_000)})
+		charged()
+		loading := b.Tenants.Of("acme").Loading
+		for range cap(loading) {
+			loading.Lock()
+			defer loading.Unlock()
+		}
+		c, _ = b.Connect(login)
+		if got := charged(); got <= idle {
+			t.Errorf("a connection that waits is charged with %d bytes, and an idle one with %d", got, idle)
+		}
+		c.Close()
+		if got := charged(); got != 0 {
+			t.Errorf("%d bytes are charged after its end", got)
+		}
+	})
+}

@@ -57,6 +57,8 @@ type Budget struct {
 type Ledger struct {
 	// IsTenant reports whether a mountpoint is a tenant. It must not block. Set it before the first use; it may be nil.
 	IsTenant func(mountpoint string) bool
+	// MaxMemory is the Budget.TenantLimit of TenantMemory. Set it before LimitTenants; it may be nil.
+	MaxMemory func(mountpoint string) int64
 	// DiskRoom returns the bytes that CheckDisk divides, for a tenant or for others; negative = no shares apply. The rules of
 	// IsTenant hold for it too.
 	DiskRoom func(tenant bool) int64

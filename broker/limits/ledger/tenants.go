@@ -8,7 +8,7 @@ import (
 )
 
 // ErrTenantMemory is the error of Pool.Reserve and Pool.Check if the pool has room, but Ledger.TenantMemory has none.
-var ErrTenantMemory = errors.New("the tenant or its user has reached its share of memory_limit in all pools together (see ledger show pool=tenant_memory)")
+var ErrTenantMemory = errors.New("the tenant or its user has reached its share of memory_limit in all pools together, or its max_memory (see ledger show pool=tenant_memory)")
 
 // ErrReplicatedMemory is the same for Ledger.ReplicatedMemory.
 var ErrReplicatedMemory = errors.New("the tenant has reached its share of the memory for what all nodes keep (see ledger show pool=tenant_replicated)")
@@ -29,7 +29,7 @@ const (
 // LimitTenants opens the pool TenantMemory. limit returns memory_limit in bytes, 0 = unlimited. It must be called before
 // the first charge.
 func (l *Ledger) LimitTenants(limit func() int64) {
-	l.tenantMemory = l.Pool(Budget{Name: "tenant_memory", Resource: Memory, Separate: true, Limit: func() int64 {
+	l.tenantMemory = l.Pool(Budget{Name: "tenant_memory", Resource: Memory, Separate: true, Migrates: true, TenantLimit: l.MaxMemory, Limit: func() int64 {
 		n := limit()
 		n -= min(brokerBytes, max(n/2, n-smallRest))
 		return (n - min(l.aside.Load(), n/2)) / 3 * 2 // the last third is for garbage and the default mountpoint
@@ -81,7 +81,19 @@ func (p *Pool) parentRefuses(who mqtt.Principal, mountpoint string, n int64) boo
 func (p *Pool) RoomIn(mountpoint string, released int64) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return quota.Room(p.tenants[mountpoint]-released, p.Capacity()-p.usedFor(mountpoint)+released)
+	has := p.tenants[mountpoint] - released
+	room := quota.Room(has, p.Capacity()-p.usedFor(mountpoint)+released)
+	b, limit := p.Budget(), int64(-1)
+	if b.TenantLimit != nil {
+		limit = b.TenantLimit(mountpoint)
+	}
+	if limit < 0 {
+		return room
+	}
+	if b.Migrates {
+		limit = p.raised(mountpoint, limit)
+	}
+	return min(room, max(0, limit-has))
 }
 
 // LimitReplicated opens the pool ReplicatedMemory, for a node of a cluster. It must directly follow LimitTenants.

@@ -21,11 +21,12 @@ type Limits struct {
 	RetainedBytes int64
 	SessionExpiry time.Duration
 	WhenFull      WhenFull // Unlimited = that of the broker
+	Memory        int64    // in ledger.Ledger.TenantMemory
 }
 
 // NoLimits returns limits that are all Unlimited.
 func NoLimits() Limits {
-	return Limits{Unlimited, Unlimited, Unlimited, Unlimited, Unlimited, Unlimited}
+	return Limits{Unlimited, Unlimited, Unlimited, Unlimited, Unlimited, Unlimited, Unlimited}
 }
 
 // Accounts has the accounts of all tenants. Safe for concurrent use; its locks are leaves. The zero value has none, and
@@ -235,6 +236,16 @@ type Semaphore chan struct{}
 
 // Lock implements sync.Locker.
 func (s Semaphore) Lock() { s <- struct{}{} }
+
+// LockUnless is Lock, but returns false if done is closed first.
+func (s Semaphore) LockUnless(done <-chan struct{}) (locked bool) {
+	select {
+	case s <- struct{}{}:
+		return true
+	case <-done:
+		return false
+	}
+}
 
 // Unlock implements sync.Locker.
 func (s Semaphore) Unlock() { <-s }

@@ -40,6 +40,8 @@ var limits = []limit{
 	{"queue_when_full", "replaces the setting of this name: drop_new, drop_oldest, refuse",
 		func(l *tenancy.Limits) *int64 { return (*int64)(&l.WhenFull) }, parseWhenFull,
 		func(n int64) any { return tenancy.WhenFull(n).String() }, "default"},
+	{"max_memory", "memory of its connections, sessions, subscriptions and other data on each node, such as 200MB; more is refused",
+		func(l *tenancy.Limits) *int64 { return &l.Memory }, parseSize, plain, unlimited},
 }
 
 func plain(n int64) any { return n }

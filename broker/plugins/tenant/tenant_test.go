@@ -283,3 +283,16 @@ func TestSysTopics(t *testing.T) {
 		}
 	})
 }
+
+func TestMaxMemory(t *testing.T) {
+	simulate(t, "max_memory=100MB", func(t *testing.T, b *brokertest.Broker) {
+		pool, who := b.Ledger.TenantMemory(), mqtt.Identity{Mountpoint: "acme"}.Principal()
+		if pool.Check(who, 90<<20) != nil || pool.Check(who, 110<<20) == nil || pool.RoomIn("acme", 0) > 100<<20 {
+			t.Errorf("the tenant has room for %d bytes", pool.RoomIn("acme", 0))
+		}
+		b.Ledger.SetAbsentNodes(1)
+		if err := pool.Check(who, 190<<20); err != nil {
+			t.Errorf("during a failover: %v", err)
+		}
+	})
+}

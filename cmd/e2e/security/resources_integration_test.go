@@ -115,6 +115,11 @@ var resources = []resource{
 		c := x.client()
 		return c.fillSubscriptions()
 	}},
+	{name: "max_memory", exhaust: func(x *tenant) bool {
+		x.broker.Admin(x.t, "tenant", "set", "mountpoint=acme", "max_memory=2MB")
+		c := x.client()
+		return refused(1000, func(i int) error { return c.subscribe(fmt.Sprintf("%02000d", i)) }) && x.do("session/show") == nil
+	}},
 	{name: "long keys in the store", exhaust: func(x *tenant) bool {
 		c, longest := x.client(), strings.Repeat("x", 2048)
 		x.check(errors.Join(c.publish(longest, nil, true), c.publish(longest+"x", nil, false), c.subscribe(longest)))
