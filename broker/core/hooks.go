@@ -62,7 +62,7 @@ func (b *Broker) CheckHooks(list []hook.Plugin) error {
 func (b *Broker) listenerChains(chain *hook.Chain) ([]*hook.Chain, error) {
 	chains := make([]*hook.Chain, len(b.Listeners.all))
 	for i, d := range b.Listeners.all {
-		c, err := chain.Restrict(d.auth, d.authz)
+		c, err := chain.Restrict(d.plugins)
 		if err != nil {
 			return nil, fmt.Errorf("broker: listener.%s: %w", d.name, err)
 		}

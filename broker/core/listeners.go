@@ -53,14 +53,14 @@ type Listeners struct {
 
 // openListener is an open listener. Guarded by Listeners.mu, except chain.
 type openListener struct {
-	name        string // "tcp.default"
-	spec        listener.Spec
-	auth, authz []string
-	client      listener.Client // zero for HTTP
-	web         *listener.Web   // nil for MQTT
-	listener    *listener.Listener
-	settings    *conn.Listener             // its settings for connections; nil for HTTP
-	chain       atomic.Pointer[hook.Chain] // nil for HTTP
+	name     string // "tcp.default"
+	spec     listener.Spec
+	plugins  hook.Selection
+	client   listener.Client // zero for HTTP
+	web      *listener.Web   // nil for MQTT
+	listener *listener.Listener
+	settings *conn.Listener             // its settings for connections; nil for HTTP
+	chain    atomic.Pointer[hook.Chain] // nil for HTTP
 }
 
 func (l *openListener) close() {
@@ -206,12 +206,12 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 	limit, reserve := pressure.Descriptors()
 	d.spec.MaxDescriptor = limit - reserve
 	if len(c.AuthPlugins) > 0 {
-		d.auth = c.AuthPlugins
+		d.plugins.Auth, d.plugins.Shared = c.AuthPlugins, c.SharedPlugins() != nil
 	}
 	if len(c.AuthzPlugins) > 0 {
-		d.authz = c.AuthzPlugins
+		d.plugins.Authz = c.AuthzPlugins
 	}
-	chain, err := ls.chain.Load().Restrict(d.auth, d.authz)
+	chain, err := ls.chain.Load().Restrict(d.plugins)
 	if err != nil {
 		return nil, err
 	}
@@ -302,7 +302,7 @@ func (ls *Listeners) Lookup(name string) (e ClientListener, found bool) {
 // LoginPolicy says who can log in on a listener for clients.
 type LoginPolicy struct {
 	Listener, Mountpoint string
-	AuthPlugins          []string // nil = not set
+	AuthPlugins          []string // nil = not set, or only inherited
 	Anonymous            bool     // allow_anonymous_override
 	CAFile               string   // whose certificates name users; "" = none
 	InheritsCA           bool     // it is the cafile for all listeners
@@ -317,7 +317,7 @@ func (ls *Listeners) LoginPolicies() (list []LoginPolicy) {
 	for _, d := range ls.all {
 		if d.settings != nil {
 			file, inherited := d.spec.IdentityCA()
-			list = append(list, LoginPolicy{d.name, d.settings.Mountpoint, d.auth, d.settings.Anonymous.Load(), file, inherited})
+			list = append(list, LoginPolicy{d.name, d.settings.Mountpoint, d.client.SharedPlugins(), d.settings.Anonymous.Load(), file, inherited})
 		}
 	}
 	return list

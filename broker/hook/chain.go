@@ -50,6 +50,7 @@ type Chain struct {
 	slowDeliver             slowMessages
 	slowAck                 slowMessages
 	authListed, authzListed bool // by the listener
+	authShared              bool // see Selection.Shared
 }
 
 // entry is one hook of one plugin.
@@ -75,16 +76,21 @@ func NewChain(plugins []Plugin, onPanic func(plugin, point string, v any)) *Chai
 	return build(plugins, plugins, plugins, onPanic)
 }
 
-// Restrict returns the chain of a listener: auth names the plugins asked by
-// AuthOnRegister and OnAuth, authz those asked by AuthOnPublish and
-// AuthOnSubscribe, both in that order; nil leaves the chain's own. A name that
-// is unknown or occurs twice is an error.
-func (c *Chain) Restrict(auth, authz []string) (*Chain, error) {
-	a, err := pick(c.Plugins(), "auth_plugins", auth)
+// Selection names the plugins of a listener, in their order. A nil list stands for all plugins.
+type Selection struct {
+	Auth  []string // asked by AuthOnRegister and OnAuth
+	Authz []string // asked by AuthOnPublish and AuthOnSubscribe
+	// Shared makes the listener of a tenant admit all users of the plugins in Auth, and not only those with Login.Bound.
+	Shared bool
+}
+
+// Restrict returns the chain of a listener. A name that is unknown or occurs twice is an error.
+func (c *Chain) Restrict(s Selection) (*Chain, error) {
+	a, err := pick(c.Plugins(), "auth_plugins", s.Auth)
 	if err != nil {
 		return nil, err
 	}
-	z, err := pick(c.Plugins(), "authz_plugins", authz)
+	z, err := pick(c.Plugins(), "authz_plugins", s.Authz)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +99,7 @@ func (c *Chain) Restrict(auth, authz []string) (*Chain, error) {
 		onPanic = c.onPanic
 	}
 	r := build(c.Plugins(), a, z, onPanic)
-	r.authListed, r.authzListed = auth != nil, authz != nil
+	r.authListed, r.authzListed, r.authShared = s.Auth != nil, s.Authz != nil, s.Auth != nil && s.Shared
 	return r, nil
 }
 
@@ -336,7 +342,7 @@ func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (final Verdict,
 	}()
 	var last passed
 	var foreign string // the plugin that would have accepted the client outside a tenant
-	answers, onlyBound := NewAnswers(r), r.Tenant && !c.authListed
+	answers, onlyBound := NewAnswers(r), r.Tenant && !c.authShared
 	for i := range c.authOnRegister {
 		e := &c.authOnRegister[i]
 		r.login = (Login{})
@@ -355,7 +361,7 @@ func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (final Verdict,
 		switch v.Decision {
 		case OK:
 			r.login.Source = cmp.Or(r.login.Source, e.plugin)
-			r.login.Bound = c.authListed || !e.unbound && r.bound(res)
+			r.login.Bound = c.authShared || !e.unbound && r.bound(res)
 			return v, answers.changes
 		case Deny:
 			return v, res

@@ -157,11 +157,11 @@ func TestChain_DefaultDeny(t *testing.T) {
 	var calls []string
 	observerOnly := []Plugin{{Name: "bridge", Hooks: &watcher{}}}
 	allNext := NewChain(named(&calls, Verdict{}, Verdict{}), nil)
-	listed, err := NewChain(append(observerOnly, named(&calls, Accept)...), nil).Restrict([]string{"bridge"}, []string{"bridge"})
+	listed, err := NewChain(append(observerOnly, named(&calls, Accept)...), nil).Restrict(Selection{Auth: []string{"bridge"}, Authz: []string{"bridge"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	empty, err := allNext.Restrict([]string{}, []string{})
+	empty, err := allNext.Restrict(Selection{Auth: []string{}, Authz: []string{}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,7 +229,7 @@ func TestChain_Restrict(t *testing.T) {
 	full := NewChain(named(&calls, Verdict{}, Verdict{}, Verdict{}), nil)
 	f := func(auth, authz []string, register, publish string) {
 		t.Helper()
-		c, err := full.Restrict(auth, authz)
+		c, err := full.Restrict(Selection{Auth: auth, Authz: authz})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -249,7 +249,7 @@ func TestChain_Restrict(t *testing.T) {
 
 	bad := func(auth, authz []string, want string) {
 		t.Helper()
-		if _, err := full.Restrict(auth, authz); err == nil || err.Error() != want {
+		if _, err := full.Restrict(Selection{Auth: auth, Authz: authz}); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
@@ -257,7 +257,7 @@ func TestChain_Restrict(t *testing.T) {
 	bad(nil, []string{"x"}, `hook: authz_plugins lists "x", which is not an enabled plugin`)
 	bad([]string{"a", "b", "a"}, nil, `hook: auth_plugins lists "a" twice`)
 
-	none, err := (*Chain)(nil).Restrict(nil, nil)
+	none, err := (*Chain)(nil).Restrict(Selection{})
 	if err != nil || none.Plugins() != nil {
 		t.Errorf("nil chain: got %v, %v", none.Plugins(), err)
 	}
@@ -293,7 +293,7 @@ func TestChain_Blocks(t *testing.T) {
 	f("true false false", Plugin{Name: "a", Hooks: authOnly{}, Blocks: all}, quick)
 	f("false false false", Plugin{Name: "w", Hooks: &watcher{}, Blocks: all})
 
-	c, err := NewChain([]Plugin{quick, slow}, nil).Restrict([]string{"quick"}, []string{"slow"})
+	c, err := NewChain([]Plugin{quick, slow}, nil).Restrict(Selection{Auth: []string{"quick"}, Authz: []string{"slow"}})
 	if err != nil || c.BlocksRegister() || !c.BlocksPublish("a", 0) || !c.BlocksSubscribe() {
 		t.Errorf("restricted: got %t %t %t, %v", c.BlocksRegister(), c.BlocksPublish("a", 0), c.BlocksSubscribe(), err)
 	}

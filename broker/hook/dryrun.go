@@ -33,6 +33,6 @@ func (c *Chain) DryRun() *Chain {
 		return list
 	}
 	r := build(dry(c.plugins), dry(c.auth), dry(c.authz), nil)
-	r.authListed, r.authzListed = c.authListed, c.authzListed
+	r.authListed, r.authzListed, r.authShared = c.authListed, c.authzListed, c.authShared
 	return r
 }

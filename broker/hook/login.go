@@ -17,7 +17,7 @@ type Login struct {
 	// Inherits is a source from which the operator has moved the user. The user keeps the sessions that it had there.
 	Inherits string
 	// Bound is set if the credentials are valid for the client's mountpoint alone. Only such a login is admitted by the
-	// listener of a tenant, unless its auth_plugins lists the plugin.
+	// listener of a tenant, unless it shares the plugin, see Selection.Shared.
 	Bound bool
 }
 
@@ -25,7 +25,7 @@ type Login struct {
 func (reg *Register) Vouch(l Login) { reg.AsSent().login = l }
 
 // Login describes the login after Chain.AuthOnRegister has accepted the client. It is zero if no plugin was asked. Bound is
-// also set if the listener lists the plugin, or that has chosen the mountpoint.
+// also set if the listener shares the plugin, or that has chosen the mountpoint.
 func (reg *Register) Login() Login { return reg.login }
 
 // Authenticated sets the principal of a client. The broker calls it when the names are final.
@@ -57,7 +57,7 @@ func Anonymous(mountpoint string, a netip.Addr) mqtt.Principal {
 // a wrong password.
 func foreignSource(r *Register, plugin string) Verdict {
 	return Verdict{InvalidCredentials: r.Password != nil, Reason: "its users are not bound to the tenant " + r.Client.Key.Mountpoint +
-		"; to admit all of them, list " + plugin + " in auth_plugins of the listener"}
+		"; to admit all of them, list " + plugin + " in the listener's own auth_plugins"}
 }
 
 // bound reports whether the plugin that accepts the client with res, which may be nil, has decided on its mountpoint.

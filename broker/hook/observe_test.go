@@ -74,7 +74,7 @@ func TestObserve_All(t *testing.T) {
 			}
 			panics = append(panics, point)
 		})
-	c, err := full.Restrict([]string{}, []string{})
+	c, err := full.Restrict(Selection{Auth: []string{}, Authz: []string{}})
 	if err != nil {
 		t.Fatal(err)
 	}

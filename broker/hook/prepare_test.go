@@ -24,7 +24,7 @@ func (s suffixer) OnUnsubscribe(_ context.Context, u *Unsubscribe) (Verdict, []s
 func TestPrepares_IsNeverSkipped(t *testing.T) {
 	all := NewChain([]Plugin{{Name: "g", Hooks: suffixer{"/g", Accept}}, {Name: "p", Hooks: suffixer{suffix: "/p"}, Prepares: true}}, nil)
 	for _, authz := range [][]string{nil, {"g"}, {"g", "p"}} {
-		c, err := all.Restrict(nil, authz)
+		c, err := all.Restrict(Selection{Authz: authz})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -181,18 +181,18 @@ func (b *bridge) isLoopback() bool {
 	return peer != nil && *peer == b.set.brokerID
 }
 
-// sharesEchoes reports whether b leads back, and may exchange echoes with another bridge. A tenant's remote broker can claim to be
-// this one, and must neither suppress nor guess the messages of other mountpoints that way.
-func (b *bridge) sharesEchoes(other *bridge) bool {
+// leadsBackTo reports whether b leads back, and may take part in the loop detection of a mountpoint. A tenant's remote broker can claim
+// to be this one, and must neither suppress nor guess the messages of other mountpoints that way.
+func (b *bridge) leadsBackTo(mountpoint string) bool {
 	seen := b.seenFrom.Load()
-	return b.isLoopback() && (b.spec.mountpoint() == other.spec.mountpoint() || !b.ofTenant() || seen != nil && seen == b.localAddr.Load())
+	return b.isLoopback() && (b.spec.mountpoint() == mountpoint || !b.ofTenant() || seen != nil && seen == b.localAddr.Load())
 }
 
 // isLoopClient reports whether a client is the other end of a bridge that leads back. Two such
 // bridges must not exchange messages.
 func (s *Bridges) isLoopClient(client mqtt.SessionKey) bool {
 	return slices.ContainsFunc(*s.list.Load(),
-		func(b *bridge) bool { return *b.clientID.Load() == client.ClientID && b.isLoopback() })
+		func(b *bridge) bool { return *b.clientID.Load() == client.ClientID && b.leadsBackTo(client.Mountpoint) })
 }
 
 // recordEcho records a message from a bridge that leads back, which the other such bridges receive
@@ -202,7 +202,8 @@ func (r *relay) recordEcho(name string, payload []byte, now time.Time) {
 		return
 	}
 	for _, other := range *r.b.set.list.Load() {
-		if t, _ := matchIn(other.topics, name); t != nil && other.sharesEchoes(r.b) && r.b.sharesEchoes(other) && (other != r.b || r.b.echoed(t, r.link.noEcho)) {
+		if t, _ := matchIn(other.topics, name); t != nil && other.leadsBackTo(r.b.spec.mountpoint()) && r.b.leadsBackTo(other.spec.mountpoint()) &&
+			(other != r.b || r.b.echoed(t, r.link.noEcho)) {
 			other.echoes.sent(name, payload, now, other.echoLimit)
 		}
 	}

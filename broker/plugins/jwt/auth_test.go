@@ -352,8 +352,11 @@ func TestConfig_ProvidersOfTenantsNeedIssuers(t *testing.T) {
 		{Provider{URL: "https://a", Mountpoint: "acme"}, true},
 		{Provider{URL: "https://a", Mountpoint: "acme", Issuer: "b"}, true},
 		{Provider{URL: "https://a", Mountpoint: "acme", Issuer: "a"}, false},
-		{Provider{URL: "https://b", Mountpoint: "acme"}, false},
-		{Provider{URL: "https://a", Mountpoint: "beta"}, false},
+		{Provider{URL: "https://b", Mountpoint: "acme", Issuer: "b"}, false},
+		{Provider{URL: "https://a", Mountpoint: "beta", Issuer: "b"}, false},
+		{Provider{URL: "https://b", Mountpoint: "acme"}, true}, // it could accept tokens that are meant for a webhook
+		{Provider{URL: "https://a", Mountpoint: "beta"}, true},
+		{Provider{URL: "https://b", Mountpoint: "${tenant}"}, false},
 		{Provider{URL: "https://a"}, false},
 	} {
 		c, refused := Config{Providers: map[string]Provider{"acme": tt.acme, "beta": beta}}, false

@@ -99,8 +99,8 @@ func (c *Config) CheckConfig(report func(key, text, remedy string)) {
 	}
 }
 
-// checkIssuer reports a provider that would accept the tokens of another mountpoint's provider if it had a copy of that
-// one's public key. setting is the source of its keys.
+// checkIssuer reports a provider that would accept the tokens of another mountpoint if it had a copy of their public key: those of
+// another provider, or those that a script or webhook checks. setting is the source of its keys.
 //
 // Spec: RFC 8725 §3.8.
 func (c *Config) checkIssuer(name, setting string, report func(key, text, remedy string)) {
@@ -114,6 +114,10 @@ func (c *Config) checkIssuer(name, setting string, report func(key, text, remedy
 				"set "+prefix+"issuer to a value that no other provider has, or give both the same "+setting)
 			return
 		}
+	}
+	if _, fixed := p.fixedMountpoint(); fixed && p.ofTenant() && p.Issuer == "" {
+		report(prefix+setting, "whoever provides the keys of "+prefix+setting+" can move clients with tokens of any issuer into its mountpoint",
+			"set "+prefix+"issuer to the claim iss of its tokens")
 	}
 }
 

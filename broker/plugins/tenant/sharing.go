@@ -94,7 +94,7 @@ func sharedCAs(all []broker.LoginPolicy) map[string]string {
 func declared(cfg *conf.Result) (list []broker.LoginPolicy) {
 	for _, d := range broker.Core(cfg).Listeners.Declared() {
 		if c := d.Client; c != nil {
-			l := broker.LoginPolicy{Listener: d.Spec.Name, Mountpoint: string(c.Mountpoint), AuthPlugins: c.AuthPlugins, Anonymous: c.Anonymous}
+			l := broker.LoginPolicy{Listener: d.Spec.Name, Mountpoint: string(c.Mountpoint), AuthPlugins: c.SharedPlugins(), Anonymous: c.Anonymous}
 			l.CAFile, l.InheritsCA = d.Spec.IdentityCA()
 			list = append(list, l)
 		}

@@ -217,18 +217,20 @@ func TestPrincipal_AdoptsSessionOfEarlierVersion(t *testing.T) {
 func TestTenant_ListenerAdmitsBoundSources(t *testing.T) {
 	const ok, refused = mqtt.Success, mqtt.BadUserNameOrPassword
 	for _, x := range []struct {
-		name, tenant, mountpoint, plugins string
-		passwd, hook                      mqtt.ReasonCode
+		name, tenant, mountpoint, set string
+		passwd, hook                  mqtt.ReasonCode
+		warnings                      int
 	}{
-		{"tenant", "acme", "acme", "", refused, refused},
-		{"shared", "acme", "acme", "users,passwd", ok, refused},
-		{"no tenant", "acme", "beta", "", ok, ok},
+		{"tenant", "acme", "acme", "", refused, refused, 0},
+		{"shared", "acme", "acme", "listener.tcp.default.auth_plugins=users,passwd", ok, refused, 1},
+		{"list for all listeners", "acme", "acme", "listener.auth_plugins=users,passwd", refused, refused, 0},
+		{"list for TCP listeners", "acme", "acme", "listener.tcp.auth_plugins=users,passwd", refused, refused, 0},
+		{"no tenant", "acme", "beta", "", ok, ok, 0},
+		{"no tenant, list for all listeners", "acme", "beta", "listener.auth_plugins=users,passwd", ok, refused, 0},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			o := rewriting(byPassword{}, append(brokertest.Passwords(t, "bob:pw-bob"), "listener.tcp.default.mountpoint="+x.mountpoint)...)
-			if x.plugins != "" {
-				o.Set = append(o.Set, "listener.tcp.default.auth_plugins="+x.plugins)
-			}
+			o.Set = append(o.Set, strings.Fields(x.set)...)
 			tenants := tenant.Plugin()
 			o.Plugins = append(o.Plugins, tenants)
 			r := start(t, o, "tenant add mountpoint="+x.tenant, "user add username=ann password=pw-ann mountpoint="+x.mountpoint)
@@ -237,7 +239,7 @@ func TestTenant_ListenerAdmitsBoundSources(t *testing.T) {
 			r.connack(withPassword(login("cat"), "other"), x.hook)
 			r.connack(withPassword(login("dan"), "acme"), x.hook)
 			warnings, findings := tenants.(broker.Warner).Warnings(r.Host.Config()), tenants.(broker.Examiner).Examine(t.Context(), r.Host.Config())
-			if want := strings.Count(x.plugins, "passwd"); len(warnings) != want || len(findings) != want {
+			if len(warnings) != x.warnings || len(findings) != x.warnings {
 				t.Errorf("check says %v, doctor says %v", warnings, findings)
 			}
 		})
@@ -258,6 +260,7 @@ func TestTenant_EarlierLoginsAreCheckedAgain(t *testing.T) {
 		{"password file", "", login("bob"), []string{add}, false},
 		{"hook", "", withPassword(login("cat"), "other"), []string{add}, false},
 		{"shared source", "listener.tcp.default.auth_plugins=passwd", login("bob"), []string{add}, true},
+		{"inherited list", "listener.auth_plugins=passwd", login("bob"), []string{add}, false},
 		{"another tenant", "", login("bob"), []string{"tenant add mountpoint=beta"}, true},
 		{"anonymous", "allow_anonymous=on", anonymous, []string{add}, true},
 		{"anonymous, closed before", "allow_anonymous=on", anonymous, []string{"set allow_anonymous=off", add}, false},

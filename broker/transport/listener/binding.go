@@ -7,12 +7,28 @@ const (
 	optionForwardedName = "proxy_xff_use_cn_as_username"
 )
 
+// optionAuthPlugins shares login sources with a tenant, likewise only if its listener sets it itself.
+const optionAuthPlugins = "auth_plugins"
+
+// SharedPlugins returns the plugins whose users the listener admits even if it belongs to a tenant, or nil.
+func (c *Client) SharedPlugins() []string {
+	if !c.ownAuthPlugins || len(c.AuthPlugins) == 0 {
+		return nil
+	}
+	return c.AuthPlugins
+}
+
 // unbound returns the value of Peer.Unbound.
 func unbound(option string, own bool) string {
 	if own {
 		return ""
 	}
 	return option
+}
+
+// Own implements conf.Owner.
+func (c *Client) Own(option string) {
+	c.ownAuthPlugins = c.ownAuthPlugins || option == optionAuthPlugins
 }
 
 // Own implements conf.Owner.
@@ -25,19 +41,28 @@ func (f *Forwarded) Own(option string) { f.ownName = f.ownName || option == opti
 func (t *TLS) Own(option string) { t.ownCA = t.ownCA || option == optionCA }
 
 // Own implements conf.Owner.
+func (s *TCP) Own(option string) {
+	s.Client.Own(option)
+	s.Proxy.Own(option)
+}
+
+// Own implements conf.Owner.
 func (s *SSL) Own(option string) {
+	s.Client.Own(option)
 	s.Proxy.Own(option)
 	s.TLS.Own(option)
 }
 
 // Own implements conf.Owner.
 func (s *WS) Own(option string) {
+	s.Client.Own(option)
 	s.Proxy.Own(option)
 	s.Forwarded.Own(option)
 }
 
 // Own implements conf.Owner.
 func (s *WSS) Own(option string) {
+	s.Client.Own(option)
 	s.Proxy.Own(option)
 	s.TLS.Own(option)
 	s.Forwarded.Own(option)

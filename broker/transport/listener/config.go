@@ -94,11 +94,13 @@ type Client struct {
 	UsernameAsID   bool   `key:"use_username_as_clientid" default:"off" doc:"Replace the client identifier with the user name, so that each user has one session. Clients without a user name are refused."`
 
 	// AuthPlugins and AuthzPlugins are nil if the global order applies.
-	AuthPlugins  []string `key:"auth_plugins" native:"true" doc:"Plugins that authenticate clients, in this order. If unset, all plugins; but the listener of a tenant then admits only the tenant's own users and tokens."`
+	AuthPlugins  []string `key:"auth_plugins" native:"true" doc:"Plugins that authenticate clients, in this order. If unset, all plugins. The listener of a tenant admits only the tenant's own users and tokens, unless it sets this option itself instead of inheriting it."`
 	AuthzPlugins []string `key:"authz_plugins" native:"true" doc:"Plugins that authorize publish and subscribe, in this order. If unset, all plugins."`
 	IPv6Only     bool     `key:"ipv6_only" default:"off" doc:"A listener at [::] accepts only IPv6. off: it accepts IPv4 too, unless another listener has an IPv4 address with the same port. 0.0.0.0 is always IPv4 only, and :PORT is both."`
 	Forward      bool     `key:"forward_connection_opts" default:"off" doc:"Pass the listener and the client certificate to plugins."`
 	Buffers      Buffers  `key:"buffer_sizes" doc:"Socket buffer sizes in bytes: SEND,RECEIVE,USER. USER has no effect. If unset, the system defaults apply."`
+
+	ownAuthPlugins bool // they are not inherited
 }
 
 // spec returns the part of a Spec that all listeners for clients share.
