@@ -134,9 +134,10 @@ type policy struct {
 }
 
 // keptPolicy is the part of a policy that is kept with the client until it changes. It does not point into the realm, or each idle
-// client could keep another version of all roles in memory. Immutable, except for version.
+// client could keep another version of all roles in memory. Immutable, except for the first two fields.
 type keptPolicy struct {
-	version      atomic.Uint64 // of the last snapshot for which it is valid
+	version      atomic.Uint64                // of the last snapshot for which it is valid
+	answers      atomic.Pointer[receiveCache] // nil for most clients
 	id           acl.Identity
 	grants       *acl.Grants
 	record       uint64 // digest of recordOf; the text may be superseded, and is then no longer charged
@@ -257,17 +258,26 @@ func (p policy) matchOwn(q *acl.Query, a action, topic string, c *conditions) in
 // decide decides on send, receive, subscribePattern or unsubscribePattern. The order is: overriding rules, the client's
 // own rules unless c is nil, its roles, and the default.
 func (p policy) decide(a action, topic string, c *conditions) *outcome {
+	return p.decideIn(p.query(topic), a, topic, c)
+}
+
+// query returns the state for the lookups of one decision.
+func (p policy) query(topic string) *acl.Query {
+	return &acl.Query{ID: &p.id, MaxSteps: p.stepLimit(topic)}
+}
+
+// decideIn is decide with the result of query, which has the steps afterwards.
+func (p policy) decideIn(q *acl.Query, a action, topic string, c *conditions) *outcome {
 	if p.excessive {
 		return tooManyRoles
 	}
-	q := acl.Query{ID: &p.id, MaxSteps: p.stepLimit(topic)}
 	for i := 0; p.overrides && i < len(p.roles); i++ {
-		if rank := p.role(i).rules.Covering(&q, a.overridingKind(), topic); rank != acl.NoMatch {
+		if rank := p.role(i).rules.Covering(q, a.overridingKind(), topic); rank != acl.NoMatch {
 			return p.role(i).outcome(rank)
 		}
 	}
 	if p.own != nil && c != nil {
-		if i := p.matchOwn(&q, a, topic, c); i == acl.Exhausted {
+		if i := p.matchOwn(q, a, topic, c); i == acl.Exhausted {
 			return tooManySteps
 		} else if i != acl.NoMatch {
 			return ownOutcome(int(i), &p.grants.Rules[i])
@@ -279,7 +289,7 @@ func (p policy) decide(a action, topic string, c *conditions) *outcome {
 		if wildcards && r.noWildcards != nil {
 			return r.noWildcards
 		}
-		if rank := r.match(&q, a, topic); rank != acl.NoMatch {
+		if rank := r.match(q, a, topic); rank != acl.NoMatch {
 			return r.outcome(rank)
 		}
 	}
@@ -331,24 +341,25 @@ func (p policy) receive(topic string) *outcome {
 }
 
 // withheldByOwn reports whether a client's own deny rules keep a message from it. A hook, a rewritten filter or an operator may bring one.
-func withheldByOwn(c *hook.Client, topic string) bool {
+func withheldByOwn(c *hook.Client, topic string) (withheld bool, steps int) {
 	grants := c.Grants()
 	own := grants.Compiled()
 	if own == nil || !own.Withholds {
-		return false
+		return false, 0
 	}
 	p := policy{keptPolicy: &keptPolicy{id: identityOf(c), grants: grants, own: own}} // policyOf would find the roles of an offline client each time
-	i := own.Deliver(&acl.Query{ID: &p.id, MaxSteps: p.stepLimit(topic)}, topic)
-	return i == acl.Exhausted || i != acl.NoMatch && p.grants.Rules[i].Deny
+	q := p.query(topic)
+	i := own.Deliver(q, topic)
+	return i == acl.Exhausted || i != acl.NoMatch && p.grants.Rules[i].Deny, q.Steps
 }
 
 // withholds returns the outcome of a rule that keeps some messages of a subscription from the client, or nil.
 func (p policy) withholds(sent string) *outcome {
 	_, filter, _ := topic.Split(sent)
-	q := acl.Query{ID: &p.id, MaxSteps: p.stepLimit(filter)}
+	q := p.query(filter)
 	for i := range p.roles {
 		r := p.role(i)
-		if rank := r.withheld.Overlapping(&q, receive.kind(), filter); rank != acl.NoMatch {
+		if rank := r.withheld.Overlapping(q, receive.kind(), filter); rank != acl.NoMatch {
 			return r.outcome(rank)
 		}
 	}
@@ -395,16 +406,31 @@ func (p *plugin) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Ver
 
 // mayReceive implements hook.Plugin.MayReceive.
 func (p *plugin) mayReceive(c *hook.Client, topic string) bool {
-	s := p.current.Load()
-	if withheldByOwn(c, topic) {
-		return false
+	s, grants := p.current.Load(), c.Grants()
+	if kept, _ := c.KeptPolicy().(*keptPolicy); kept != nil && kept.answers.Load() != nil {
+		if may, found := s.policyOf(c).answers.Load().get(topic); found {
+			return may
+		}
 	}
-	if !s.realm(c.Key.Mountpoint).filters && !isControl(topic) {
-		return true
+	may, steps := s.mayReceive(c, topic)
+	if steps >= costlySteps {
+		if policy := s.policyOf(c); policy.grants == grants { // else the answer may be for earlier ones
+			policy.remember(topic, may)
+		}
+	}
+	return may
+}
+
+// mayReceive is plugin.mayReceive without the cache.
+func (s *snapshot) mayReceive(c *hook.Client, topic string) (may bool, steps int) {
+	withheld, steps := withheldByOwn(c, topic)
+	if withheld || !s.realm(c.Key.Mountpoint).filters && !isControl(topic) {
+		return !withheld, steps
 	}
 	policy := s.policyOf(c)
-	o := policy.receive(topic)
-	return o.Decision == hook.OK || o == noRule && !policy.managed && !isControl(topic)
+	q := policy.query(topic)
+	o := policy.decideIn(q, receive, topic, &conditions{})
+	return o.Decision == hook.OK || o == noRule && !policy.managed && !isControl(topic), steps + q.Steps
 }
 
 // withholds implements hook.Plugin.Withholds.

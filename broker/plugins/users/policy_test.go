@@ -128,6 +128,39 @@ func TestLimits_OfADecision(t *testing.T) {
 	}
 }
 
+func TestMayReceive_CachesCostlyAnswersUntilAChange(t *testing.T) {
+	r := start(t, brokertest.Options{}, "role add role=costly mountpoint=acme", "role add role=extra mountpoint=acme")
+	costly := branching(maxShapes)
+	for i := range costly.Rules {
+		costly.Rules[i].Action, costly.Rules[i].Allow = receive, false
+	}
+	edit := func(f func(editor)) {
+		if _, err := r.plugin.update(t.Context(), "acme", func(e editor) error { f(e); return nil }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	edit(func(e editor) { e.put(kindRole, "costly", encode(costly)) })
+	c := &hook.Client{Key: mqtt.SessionKey{Mountpoint: "acme"}}
+	c.SetGrants(&acl.Grants{Roles: []string{"costly", "extra"}})
+	expect := func(topic string, want, wantCached bool) {
+		t.Helper()
+		first := r.plugin.mayReceive(c, topic)
+		_, cached := c.KeptPolicy().(*keptPolicy).answers.Load().get(topic)
+		if again := r.plugin.mayReceive(c, topic); first != want || again != want || cached != wantCached {
+			t.Errorf("%s: got %v and %v, cached is %v", topic, first, again, cached)
+		}
+	}
+	expect("cheap", true, false)
+	expect(almostMatched, true, true)
+	r.do("role deny role=extra mountpoint=acme topic=" + almostMatched)
+	expect(almostMatched, false, false) // deny rules are tried first
+	expect(almostMatched+"y", true, true)
+	c.SetGrants(&acl.Grants{Roles: []string{"costly"}})
+	expect(almostMatched, true, true)
+	edit(func(e editor) { e.editDefaults(func(d *defaults) { d.DenyReceive = true }) })
+	expect(almostMatched, false, true)
+}
+
 func TestLimits_OfAChange(t *testing.T) {
 	r := start(t, brokertest.Options{})
 	var names []string
