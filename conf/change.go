@@ -64,6 +64,10 @@ func Changes(old, new *Result) []Change {
 			list = append(list, Change{Key: v.Key, New: v.Value, Reload: v.Reload, Missing: true})
 		case !reflect.DeepEqual(old.values[i].set.Interface(), v.set.Interface()):
 			list = append(list, Change{Key: v.Key, Old: old.values[i].Value, New: v.Value, Reload: v.Reload})
+		case v.own && !old.values[i].own: // see Owner
+			list = append(list, Change{Key: v.Key, Old: v.Value + " (inherited)", New: v.Value, Reload: v.Reload})
+		case !v.own && old.values[i].own:
+			list = append(list, Change{Key: v.Key, Old: v.Value + " (not inherited)", New: v.Value, Reload: v.Reload})
 		}
 	}
 	for _, v := range old.values {

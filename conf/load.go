@@ -159,7 +159,8 @@ func (l *loader) check(s *assignment) {
 // Owner is the entry of a table that needs to know which options it sets itself.
 type Owner interface {
 	// Own is called during loading with each option, such as "cafile", whose value is neither inherited nor the default.
-	Own(option string)
+	// It reports whether that matters. If so, the option has changed when the entry begins or ceases to set it, whatever its value.
+	Own(option string) (matters bool)
 }
 
 // fill sets the fields of v, which is a struct or the value of a table without options. at has the
@@ -200,7 +201,7 @@ func (l *loader) fill(g *group, v reflect.Value, at []string, bare *string) {
 			}
 			val.Origin = s.entry.Origin
 			if h, ok := v.Addr().Interface().(Owner); ok && prefix == at[0] {
-				h.Own(f.key)
+				val.own = h.Own(f.key)
 			}
 			if parsed, ok := s.parsed[f]; ok {
 				val.set, text = parsed, s.text

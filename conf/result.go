@@ -37,6 +37,7 @@ type Value struct {
 
 	set  reflect.Value
 	leaf *leaf
+	own  bool // see Owner
 }
 
 // Choices returns all valid values of the setting. It returns nil for a list, and for a setting that is not limited to a

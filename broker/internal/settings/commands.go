@@ -228,7 +228,7 @@ func (m *Manager) set(c *admin.Call) (admin.Result, error) {
 		}
 	}
 	more := m.newWarningsLocked(before) + scopeOfChange(changes)
-	if !persist && (len(changes) > 0 || !maps.Equal(coreOf(before).Listeners.Bindings(), coreOf(next).Listeners.Bindings())) {
+	if !persist && len(changes) > 0 {
 		more += untilRestart
 	}
 	return m.answerChangeLocked(changes, slices.Sorted(maps.Keys(c.Args)), more), nil

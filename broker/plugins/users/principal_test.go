@@ -246,6 +246,13 @@ func TestTenant_ListenerAdmitsBoundSources(t *testing.T) {
 	}
 }
 
+func TestTenant_SharingChangesOnlyAtRestart(t *testing.T) {
+	r := start(t, brokertest.Options{Set: []string{"listener.tcp.default.mountpoint=acme", "listener.auth_plugins=users"}})
+	if _, changes, err := r.Host.Config().Set("listener.tcp.default.auth_plugins=users"); err != nil || len(changes) != 1 || changes[0].Reload != "restart" {
+		t.Errorf("got %+v, %v", changes, err)
+	}
+}
+
 // A node can also learn of a tenant late, after a partition or a standalone start.
 func TestTenant_EarlierLoginsAreCheckedAgain(t *testing.T) {
 	const add, override = "tenant add mountpoint=acme", "listener.tcp.default.allow_anonymous_override"

@@ -26,46 +26,40 @@ func unbound(option string, own bool) string {
 	return option
 }
 
-// Own implements conf.Owner.
-func (c *Client) Own(option string) {
-	c.ownAuthPlugins = c.ownAuthPlugins || option == optionAuthPlugins
+// note sets own if it matches, and returns matches.
+func note(own *bool, matches bool) bool {
+	*own = *own || matches
+	return matches
 }
 
 // Own implements conf.Owner.
-func (p *Proxy) Own(option string) { p.ownName = p.ownName || option == optionProxyName }
+func (c *Client) Own(option string) bool { return note(&c.ownAuthPlugins, option == optionAuthPlugins) }
 
 // Own implements conf.Owner.
-func (f *Forwarded) Own(option string) { f.ownName = f.ownName || option == optionForwardedName }
+func (p *Proxy) Own(option string) bool { return note(&p.ownName, option == optionProxyName) }
 
 // Own implements conf.Owner.
-func (t *TLS) Own(option string) { t.ownCA = t.ownCA || option == optionCA }
+func (f *Forwarded) Own(option string) bool { return note(&f.ownName, option == optionForwardedName) }
 
 // Own implements conf.Owner.
-func (s *TCP) Own(option string) {
-	s.Client.Own(option)
-	s.Proxy.Own(option)
+func (t *TLS) Own(option string) bool { return note(&t.ownCA, option == optionCA) }
+
+// Own implements conf.Owner.
+func (s *TCP) Own(option string) bool { return s.Client.Own(option) || s.Proxy.Own(option) }
+
+// Own implements conf.Owner.
+func (s *SSL) Own(option string) bool {
+	return s.Client.Own(option) || s.Proxy.Own(option) || s.TLS.Own(option)
 }
 
 // Own implements conf.Owner.
-func (s *SSL) Own(option string) {
-	s.Client.Own(option)
-	s.Proxy.Own(option)
-	s.TLS.Own(option)
+func (s *WS) Own(option string) bool {
+	return s.Client.Own(option) || s.Proxy.Own(option) || s.Forwarded.Own(option)
 }
 
 // Own implements conf.Owner.
-func (s *WS) Own(option string) {
-	s.Client.Own(option)
-	s.Proxy.Own(option)
-	s.Forwarded.Own(option)
-}
-
-// Own implements conf.Owner.
-func (s *WSS) Own(option string) {
-	s.Client.Own(option)
-	s.Proxy.Own(option)
-	s.TLS.Own(option)
-	s.Forwarded.Own(option)
+func (s *WSS) Own(option string) bool {
+	return s.Client.Own(option) || s.Proxy.Own(option) || s.TLS.Own(option) || s.Forwarded.Own(option)
 }
 
 // Unbound returns Peer.Unbound for a name from a client certificate.
@@ -77,14 +71,4 @@ func (s *Spec) IdentityCA() (file string, inherited bool) {
 		return "", false
 	}
 	return s.TLS.CAFile, !s.TLS.ownCA
-}
-
-// Bindings returns a value for each listener that changes when it sets one of these options itself, even to the value that it had inherited.
-func (c *Config) Bindings() map[string][3]bool {
-	all := map[string][3]bool{}
-	for _, d := range c.Declared() {
-		s := d.Spec
-		all[s.Name] = [3]bool{s.TLS != nil && s.TLS.ownCA, s.Proxy.ownName, s.WebSocket != nil && s.WebSocket.ownName}
-	}
-	return all
 }
