@@ -367,6 +367,31 @@ func TestConfig_ProvidersOfTenantsNeedIssuers(t *testing.T) {
 	}
 }
 
+func TestConfig_ProvidersThatShareTokens(t *testing.T) {
+	beta := Provider{Issuer: "https://id", Audience: []string{"mqtt", "beta"}, Require: []string{"scope=mqtt"}}
+	for _, tt := range []struct {
+		acme   Provider
+		shares bool
+	}{
+		{Provider{Issuer: "https://id"}, true},
+		{beta, true},
+		{Provider{Issuer: "https://id", Audience: []string{"acme", "mqtt"}}, true},
+		{Provider{Issuer: "https://id", Audience: []string{"acme"}}, false},
+		{Provider{Issuer: "https://id", Require: []string{"scope=mqtt", "tenant=acme"}}, false},
+		{Provider{Issuer: "https://other"}, false},
+		{Provider{KeyFile: "acme.pem"}, false},
+	} {
+		for _, beta.Mountpoint = range []string{"beta", "", "${tenant}"} {
+			tt.acme.Mountpoint = "acme"
+			c, shares := Config{Providers: map[string]Provider{"acme": tt.acme, "beta": beta}}, false
+			c.ConfigWarnings(func(key, _, _ string) { shares = shares || key == "jwt.acme.mountpoint" })
+			if shares != tt.shares {
+				t.Errorf("%+v beside the mountpoint %q: shares is %v", tt.acme, beta.Mountpoint, shares)
+			}
+		}
+	}
+}
+
 func TestSource_HeadersAreBounded(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-Long", strings.Repeat("a", 100<<10))

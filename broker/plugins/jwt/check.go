@@ -56,6 +56,11 @@ func (*plugin) Examine(ctx context.Context, cfg *conf.Result) []diagnose.Finding
 		all.Go(func() { found[i] = examine(ctx, name, c.Providers[name]) })
 	}
 	all.Wait()
+	for _, name := range names {
+		c.checkSharing(name, func(_, text, remedy string) {
+			found = append(found, diagnose.Finding{Check: "tenants", What: "jwt." + name, State: diagnose.Warning, Text: text, Remedy: remedy})
+		})
+	}
 	return found
 }
 

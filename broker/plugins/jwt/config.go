@@ -111,13 +111,36 @@ func (c *Config) checkIssuer(name, setting string, report func(key, text, remedy
 		if other.Secret.IsZero() && !sameKeys && other.Mountpoint != p.Mountpoint && (p.ofTenant() || other.ofTenant()) &&
 			(p.Issuer == "" || p.Issuer == other.Issuer) {
 			report(prefix+setting, fmt.Sprintf("whoever provides the keys of %s can move the clients of jwt.%s into its mountpoint", prefix+setting, otherName),
-				"set "+prefix+"issuer to a value that no other provider has, or give both the same "+setting)
+				"set "+prefix+"issuer to a value that no other provider has, or give both the same "+setting+" and different require_claims")
 			return
 		}
 	}
 	if _, fixed := p.fixedMountpoint(); fixed && p.ofTenant() && p.Issuer == "" {
 		report(prefix+setting, "whoever provides the keys of "+prefix+setting+" can move clients with tokens of any issuer into its mountpoint",
 			"set "+prefix+"issuer to the claim iss of its tokens")
+	}
+}
+
+// accepts reports whether p accepts all or some of the tokens that are meant for another provider with the same keys.
+func (p *Provider) accepts(other *Provider) bool {
+	sameKeys := p.URL == other.URL && p.KeyFile == other.KeyFile && p.Secret.Reveal() == other.Secret.Reveal()
+	audience := len(p.Audience) == 0 || slices.ContainsFunc(p.Audience, func(a string) bool { return slices.Contains(other.Audience, a) })
+	ownCondition := slices.ContainsFunc(p.Require, func(c string) bool { return !slices.Contains(other.Require, c) })
+	return sameKeys && (p.Issuer == "" || p.Issuer == other.Issuer) && audience && !ownCondition
+}
+
+// checkSharing reports a provider of one mountpoint that also admits the clients of another.
+func (c *Config) checkSharing(name string, report func(key, text, remedy string)) {
+	p, prefix := c.Providers[name], "jwt."+name+"."
+	if _, fixed := p.fixedMountpoint(); !fixed || !p.ofTenant() {
+		return
+	}
+	for _, otherName := range c.names() {
+		if other := c.Providers[otherName]; other.Mountpoint != p.Mountpoint && p.accepts(&other) {
+			report(prefix+"mountpoint", fmt.Sprintf("jwt.%s accepts the tokens of jwt.%s: its clients can log in to the mountpoint %s", name, otherName, p.Mountpoint),
+				"unless that is intended, give each provider its own keys, audience or require_claims")
+			return
+		}
 	}
 }
 
@@ -192,6 +215,7 @@ func (c *Config) ConfigWarnings(report func(key, text, remedy string)) {
 		} else if p.URL != "" && !p.ofTenant() { // it is probably the operator's
 			c.checkIssuer(name, "jwks_url", report)
 		}
+		c.checkSharing(name, report)
 		if secret, _ := p.secret(); !p.Secret.IsZero() && len(secret) < minSecret {
 			report(prefix+"secret", prefix+"secret is short: whoever has one token can guess it offline", "use at least 32 random bytes")
 		}
