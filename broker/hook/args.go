@@ -198,6 +198,7 @@ type Register struct {
 	Tenant bool
 
 	login         Login
+	onlyBound     bool // see Honors
 	beforeRefusal []func()
 	sent          *Register // nil = no hook has changed the request
 }

@@ -342,18 +342,19 @@ func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (final Verdict,
 	}()
 	var last passed
 	var foreign string // the plugin that would have accepted the client outside a tenant
-	answers, onlyBound := NewAnswers(r), r.Tenant && !c.authShared
+	r.onlyBound = r.Tenant && !c.authShared
+	answers := NewAnswers(r)
 	for i := range c.authOnRegister {
 		e := &c.authOnRegister[i]
 		r.login = (Login{})
-		if onlyBound && e.unbound { // it must not see the passwords of a tenant
+		if r.onlyBound && e.unbound { // it must not see the passwords of a tenant
 			if e.noUsers == nil || !e.noUsers(r.Client.Key.Mountpoint) {
 				last.note(e.plugin, new(foreignSource(r, e.plugin)))
 			}
 			continue
 		}
 		v, res := callChanging(ctx, c, e, "auth_on_register", AuthOnRegister.AuthOnRegister, answers.Request())
-		if v.Decision == OK && onlyBound && !r.bound(res) {
+		if v.Decision == OK && !r.Honors(res) {
 			v, res, foreign = Verdict{}, nil, e.plugin
 		}
 		answers.keep(&v, res)

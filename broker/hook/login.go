@@ -60,6 +60,13 @@ func foreignSource(r *Register, plugin string) Verdict {
 		"; to admit all of them, list " + plugin + " in the listener's own auth_plugins"}
 }
 
+// Honors reports whether the chain admits the client if the calling plugin answers OK with res, which may be nil. Otherwise it asks
+// the next plugin, so the calling one must keep no permissions for the client.
+func (reg *Register) Honors(res *RegisterResult) bool {
+	reg = reg.AsSent()
+	return !reg.onlyBound || reg.bound(res)
+}
+
 // bound reports whether the plugin that accepts the client with res, which may be nil, has decided on its mountpoint.
 func (reg *Register) bound(res *RegisterResult) bool {
 	return reg.login.Bound || res != nil && res.Key != nil && res.Key.Mountpoint != reg.Client.Key.Mountpoint

@@ -436,6 +436,20 @@ hooks = { auth_on_register_m5 = register, auth_on_publish_m5 = no }`, "session_o
 	may(c, "low/x", mqtt.NotAuthorized)
 }
 
+// TestBroker_AuthCache_Disregarded: a script whose login a tenant does not admit gives no permissions to a client that another plugin admits.
+func TestBroker_AuthCache_Disregarded(t *testing.T) {
+	l := startLua(t, `hooks = { auth_on_register_m5 = function(m)
+  return auth_cache.insert(m.mountpoint, m.client_id, nil, { { pattern = "#" } }, {})
+end }`)
+	for _, tenant := range []bool{false, true} {
+		c := &hook.Client{Key: mqtt.SessionKey{Mountpoint: "acme", ClientID: "c"}, Version: mqtt.V5}
+		l.Server.Chain().AuthOnRegister(t.Context(), &hook.Register{Client: c, Tenant: tenant})
+		if rule, _ := l.ext.cache.Publish(c.Key, c, &mqtt.Message{Topic: "t"}); (rule == nil) != tenant {
+			t.Errorf("tenant is %v, and the client has the rule %+v", tenant, rule)
+		}
+	}
+}
+
 // TestBroker_Will: a script can read and change the delay and expiry of a will.
 func TestBroker_Will(t *testing.T) {
 	l := startLua(t, `hooks = {

@@ -93,8 +93,12 @@ func (h *Hooks) AuthOnRegister(ctx context.Context, q *hook.Register) (hook.Verd
 func (st stage) AuthOnRegister(ctx context.Context, r *hook.Register) (hook.Verdict, *hook.RegisterResult) {
 	answers := hook.NewAnswers(r)
 	q := question{about: about{client: r.Client.Key, waiter: r.Client}, slot: slotOf(authOnRegister, r.Client), secret: r.Password, record: r.Record}
-	return answers.Result(st.ask(lualib.WithClient(ctx, r.Client), &q, func(v *schema.Values) { v.AuthOnRegister(answers.Request()) },
+	v, res := answers.Result(st.ask(lualib.WithClient(ctx, r.Client), &q, func(v *schema.Values) { v.AuthOnRegister(answers.Request()) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict { return answers.Add(c, a.Register) }))
+	if v.Decision == hook.OK && !r.Honors(res) {
+		st.engine.host.Cache.Discard(r.Client)
+	}
+	return v, res
 }
 
 // AuthOnPublish implements hook.AuthOnPublish. It does not allocate if the script returns true or

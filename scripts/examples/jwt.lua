@@ -5,6 +5,8 @@
 -- provider, use the plugin jwt instead.
 --
 -- This script grants on purpose: it replaces the password file and the ACL file.
+-- A persistent session keeps its subscriptions if the client returns with a
+-- narrower token; "lunemq-admin session reauthorize" ends them.
 
 compatibility = "lunemq" -- no implicit grants, even on a broker in VerneMQ mode
 

@@ -262,6 +262,14 @@ func (c *Cache) Drop(key mqtt.SessionKey) {
 	s.keepLocked(key, func(e *entry) bool { return e.owner != nil && !e.ended() })
 }
 
+// Discard removes the entry that was inserted for a connection.
+func (c *Cache) Discard(owner *hook.Client) {
+	s := c.shard(owner.Key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.keepLocked(owner.Key, func(e *entry) bool { return e.owner != owner })
+}
+
 // Resume removes all entries except those of open connections. The removed entries may be stale,
 // because Drop is not called while the plugin is off.
 func (c *Cache) Resume() {
