@@ -162,7 +162,7 @@ func TestOverdraft_CostsOthersNoRoom(t *testing.T) {
 	p, all := l.Pool(Budget{Resource: Memory, Limit: func() int64 { return 10_000 }}), l.TenantMemory()
 	p.Charge(Mountpoint("c"), 2000)
 	p.Charge(Mountpoint("a"), 20_000)
-	if n := all.Overdraft("a"); n != 20_000-7200 || p.Check(user("a", 1), 1) == nil {
+	if n := all.overdrafts["a"]; n != 20_000-7200 || p.Check(user("a", 1), 1) == nil {
 		t.Errorf("the overdraft is %d, or the tenant gets more", n)
 	}
 	if _ = fill(t, p, Mountpoint("b")); p.UsedIn("b") != 800*81/100 {
@@ -170,6 +170,29 @@ func TestOverdraft_CostsOthersNoRoom(t *testing.T) {
 	}
 	if p.ReleaseAll(); p.overdrawn != 0 || all.overdrawn != 0 {
 		t.Errorf("overdrafts are left: %v, %v", p.overdrafts, all.overdrafts)
+	}
+}
+
+func TestMaxMemory_KeepsRoomForOthers(t *testing.T) {
+	const limit = 3 << 20
+	l := &Ledger{IsTenant: func(string) bool { return true }, MaxMemory: func(string) int64 { return limit }}
+	l.LimitTenants(func() int64 { return 256 << 20 })
+	l.LimitReplicated()
+	sessions, retained := l.Pool(Budget{Name: "sessions", Resource: Memory}), l.Pool(Budget{Name: "retained", Resource: Memory}).Replicated()
+	for !l.TenantMemory().Overdrawn("a") { // as migrations do
+		sessions.Charge(Mountpoint("a"), 1<<10)
+	}
+	if n := sessions.UsedIn("a"); n < limit || n > limit*5/4 {
+		t.Errorf("overdrawn at %d bytes", n)
+	}
+	l.SetAbsentNodes(1)
+	if l.TenantMemory().Overdrawn("a") {
+		t.Error("overdrawn during a failover")
+	}
+	for retained.Reserve(Mountpoint("b"), 1<<10) == nil {
+	}
+	if n := retained.UsedIn("b"); n != limit/replicatedShare {
+		t.Errorf("%d bytes are replicated", n)
 	}
 }
 

@@ -1,15 +1,16 @@
 package ledger
 
-import "github.com/lunemq/lunemq/broker/limits/quota"
-
-// Pool.Charge can take a tenant beyond its share of a memory pool. This overdraft counts against that tenant alone, or it would
+// Pool.Charge can take a tenant beyond its share of a memory pool, or its limit there. This overdraft counts against that tenant alone, or it would
 // use up the room that the shares keep for the others. Releases repay it first.
 
-// Overdraft returns the bytes that were charged to a tenant beyond its share, and are not repaid.
-func (p *Pool) Overdraft(mountpoint string) int64 {
+// overdraftShare is the divisor of the limit of a pool, or of a tenant's lower one, for the overdraft that is tolerated.
+const overdraftShare = 8
+
+// Overdrawn reports whether a tenant is so far beyond its share or its limit that it should get nothing more that is otherwise charged unchecked.
+func (p *Pool) Overdrawn(mountpoint string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.overdrafts[mountpoint]
+	return p.overdrafts[mountpoint] > min(p.Capacity(), p.tenantLimit(mountpoint))/overdraftShare
 }
 
 // usedFor returns the charges that count when a mountpoint reserves. Called with mu held.
@@ -25,7 +26,7 @@ func (p *Pool) overdraw(mountpoint string, n int64) {
 		if limit <= 0 || p.Budget().Resource != Memory || !p.ledger.isTenant(mountpoint) {
 			return
 		}
-		n -= quota.Room(p.tenants[mountpoint]-before, min(limit, plenty)-p.total.Load()+p.overdrawn)
+		n -= p.room(mountpoint, p.tenants[mountpoint]-before, min(limit, plenty)-p.total.Load()+p.overdrawn)
 	}
 	n = max(n, -before)
 	if n != 0 {

@@ -11,10 +11,10 @@ import (
 var ErrTenantMemory = errors.New("the tenant or its user has reached its share of memory_limit in all pools together, or its max_memory (see ledger show pool=tenant_memory)")
 
 // ErrReplicatedMemory is the same for Ledger.ReplicatedMemory.
-var ErrReplicatedMemory = errors.New("the tenant has reached its share of the memory for what all nodes keep (see ledger show pool=tenant_replicated)")
+var ErrReplicatedMemory = errors.New("the tenant has reached its share of the memory for what all nodes keep, or a third of its max_memory (see ledger show pool=tenant_replicated)")
 
 const (
-	// replicatedShare is the divisor of the limit of TenantMemory for that of ReplicatedMemory.
+	// replicatedShare is the divisor of the limits of TenantMemory for those of ReplicatedMemory.
 	replicatedShare = 3
 	// brokerBytes is about the memory of the program and its store, and of the single large packets and requests that always pass.
 	brokerBytes = 128 << 20
@@ -82,24 +82,40 @@ func (p *Pool) RoomIn(mountpoint string, released int64) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	has := p.tenants[mountpoint] - released
-	room := quota.Room(has, p.Capacity()-p.usedFor(mountpoint)+released)
-	b, limit := p.Budget(), int64(-1)
-	if b.TenantLimit != nil {
-		limit = b.TenantLimit(mountpoint)
+	return p.room(mountpoint, has, p.Capacity()-p.usedFor(mountpoint)+released)
+}
+
+// room returns how much of what is free a tenant may add to what it has, within its share and its Budget.TenantLimit. Called with mu held.
+func (p *Pool) room(mountpoint string, has, free int64) int64 {
+	return min(quota.Room(has, free), max(0, p.tenantLimit(mountpoint)-has))
+}
+
+// tenantLimit returns Budget.TenantLimit together with that of absent nodes, or plenty. Called with mu held.
+func (p *Pool) tenantLimit(mountpoint string) int64 {
+	b := p.Budget()
+	if b.TenantLimit == nil {
+		return plenty
 	}
-	if limit < 0 {
-		return room
+	switch limit := b.TenantLimit(mountpoint); {
+	case limit < 0:
+		return plenty
+	case b.Migrates:
+		return p.raised(mountpoint, limit)
+	default:
+		return limit
 	}
-	if b.Migrates {
-		limit = p.raised(mountpoint, limit)
-	}
-	return min(room, max(0, limit-has))
 }
 
 // LimitReplicated opens the pool ReplicatedMemory, for a node of a cluster. It must directly follow LimitTenants.
 func (l *Ledger) LimitReplicated() {
 	l.replicated = l.Pool(Budget{Name: "tenant_replicated", Resource: Memory, Separate: true,
-		Limit: func() int64 { return l.tenantMemory.Capacity() / replicatedShare }})
+		Limit: func() int64 { return l.tenantMemory.Capacity() / replicatedShare },
+		TenantLimit: func(mountpoint string) int64 {
+			if l.MaxMemory == nil || l.MaxMemory(mountpoint) < 0 {
+				return -1
+			}
+			return l.MaxMemory(mountpoint) / replicatedShare
+		}})
 }
 
 // ReplicatedMemory returns the pool that has the sum of the Replicated ones, or nil before LimitReplicated. A node cannot refuse

@@ -169,16 +169,9 @@ func (c *Client) ChargeInbound() error {
 	return err
 }
 
-// overdraftShare is the divisor of the limit of ledger.Ledger.TenantMemory for the overdraft that a tenant may have.
-const overdraftShare = 8
-
-// Overdrawn reports whether a tenant is so far beyond its share of memory that it gets nothing more that is otherwise charged unchecked.
+// Overdrawn is ledger.Pool.Overdrawn for all the memory of a tenant. It is false for other mountpoints.
 func (r *Registry) Overdrawn(mountpoint string) bool {
-	if r.Tenants.Of(mountpoint) == nil {
-		return false
-	}
-	all := r.Ledger.TenantMemory()
-	return all.Overdraft(mountpoint) > all.Capacity()/overdraftShare
+	return r.Tenants.Of(mountpoint) != nil && r.Ledger.TenantMemory().Overdrawn(mountpoint)
 }
 
 // reservedRoom is what Reserve has charged for a connection, in bytes of the pools with these names.
