@@ -66,6 +66,7 @@ func (c *Conn) finish(now time.Time, err error, withWill bool, bye func()) {
 
 // end ends input and deliveries. Called with the lock held.
 func (c *Conn) end() {
+	c.chargeLingering()
 	c.ended = true
 	c.m.ForgetAliases() // the socket may linger for seconds, and nothing counts its memory then
 	c.endFeeds()

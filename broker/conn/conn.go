@@ -79,13 +79,14 @@ type pendingWork struct {
 	needRoutes func() // see registry.Connection; nil with routesReady
 	// reservation is that of the next packet of the input; nil = none.
 	reservation *reservation
-	charged     int64   // bytes in Server.queues
-	ending      *ending // nil = the connection has not ended, or is closed
+	charged     int64      // bytes in Server.queues
+	ending      *ending    // nil = the connection has not ended, or is closed
+	lingering   *lingering // likewise; always nil outside a tenant
 }
 
 // empty reports whether no work is left.
 func (w *pendingWork) empty() bool {
-	return !w.hasInput() && !w.hasOutput() && w.changes == nil && w.ending == nil
+	return !w.hasInput() && !w.hasOutput() && w.changes == nil && w.ending == nil && w.lingering == nil
 }
 
 // hasInput reports whether input is paused, holds memory, or is waited for.
@@ -310,6 +311,7 @@ func (c *Conn) close(now time.Time, err error) (first bool) {
 	c.chargeQueue(0)
 	c.chargeInput(false)
 	c.forgetEnding()
+	c.releaseLingering()
 	c.m.Abandon()
 	c.write(now)
 	c.m.Taken(c.m.Pending())

@@ -65,6 +65,53 @@ func (c *Conn) footprint() int64 {
 	return c.listener.connectionBytes() + int64(len(c.info.Key.ClientID)+len(c.info.Username))
 }
 
+// lingering is the charge for a tenant's connection that has ended, but is not closed yet. That can take long: the client may not read, or
+// the tenant's goroutine may be busy. Its session has other token rules and certificates by then.
+type lingering struct {
+	account *tenancy.Account
+	memory  *ledger.Hold
+}
+
+// chargeLingering is called with the lock held, before the connection is marked as ended.
+func (c *Conn) chargeLingering() {
+	if c.ended || c.login < admitted {
+		return
+	}
+	if a := c.account(); a != nil {
+		a.Lingering.Add(1)
+		memory := c.srv.connectionMemory.Hold(registry.Payer(c.info))
+		memory.Charge(int64(c.info.Grants().Bytes() + c.info.CertBytes()))
+		c.ensurePending().lingering = &lingering{a, memory}
+	}
+}
+
+// releaseLingering reverses chargeLingering. Called with the lock held.
+func (c *Conn) releaseLingering() {
+	if w := c.pending; w != nil && w.lingering != nil {
+		w.lingering.account.Lingering.Add(-1)
+		w.lingering.memory.Close()
+		w.lingering = nil
+		c.releasePending()
+	}
+}
+
+// A tenant's clients may replace their connections beyond its limits while fewer than minLingering are lingering, plus a lingeringShare
+// of all its connections unless it is overdrawn.
+const (
+	minLingering   = 16
+	lingeringShare = 16
+)
+
+// mayReplace reports whether a client of a mountpoint needs no room to replace its connection.
+func (s *Server) mayReplace(mountpoint string) bool {
+	a := s.Tenants.Of(mountpoint)
+	if a == nil {
+		return true
+	}
+	excess := a.Lingering.Load() - minLingering
+	return excess < 0 || excess < s.Connections(mountpoint)/lingeringShare && !s.Registry.Overdrawn(mountpoint)
+}
+
 var tenantMemoryFull = hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage,
 	Reason: "the tenant or its user has reached its share of memory_limit, or its max_memory (see ledger show); close connections, or raise the limit"}
 

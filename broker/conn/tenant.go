@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/backoff"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
@@ -36,7 +37,7 @@ func tenantFull(c *hook.Client) hook.Verdict {
 // exemptFromTenantLimit reports whether a client may connect although its tenant is full: it is part of the broker, or
 // replaces a connection.
 func (s *Server) exemptFromTenantLimit(d *Listener, c *hook.Client) bool {
-	return d.InProcess || s.online(c)
+	return d.InProcess || s.replaces(c)
 }
 
 // mayFetchSession decides whether a client's session may migrate to this node. It is charged whatever its size, so a tenant
@@ -48,7 +49,7 @@ func (s *Server) mayFetchSession(n *registry.Connection) hook.Verdict {
 		return hook.Accept
 	}
 	a.ConnectionsRefused.Add(1)
-	return hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage, Reason: "the tenant is above its share of memory_limit on this node " +
+	return hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage, Reason: "the tenant is above its share of memory_limit, or its max_memory, on this node " +
 		"(see ledger show), so no further sessions migrate here; use another node, remove sessions, or raise the limit"}
 }
 
@@ -305,8 +306,19 @@ func (c *Conn) awaitsTenant(now time.Time, input []byte) bool {
 	if !waits || !c.accepted() {
 		return false
 	}
-	c.ensurePending().throttled = now.Add(congested + rand.N(pause) + time.Millisecond) // at random, so that each gets its chance
+	delay := rand.N(pause) // at random, so that each gets its chance
+	if congested > 0 {
+		delay = congested + retryOrder(time.Duration(beat.Stamp(now)-c.reader.arrival.stamp))
+	}
+	c.ensurePending().throttled = now.Add(delay + time.Millisecond)
 	return true
+}
+
+// retryOrder returns how long after the end of a tenancy.Account.Pause a connection tries again whose input has waited for some time. Only
+// the first few are served before the next pause, so the oldest input goes first.
+func retryOrder(waited time.Duration) time.Duration {
+	const halved = 2 * time.Second
+	return 2 * commitPause * halved / (halved + max(0, waited))
 }
 
 // A packet may wait on a worker for a hook, a turn or a lease. So a tenant's clients pause while its workers hold leastWork bytes, and a

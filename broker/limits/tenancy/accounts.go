@@ -36,6 +36,8 @@ type Accounts struct {
 	AbsentNodes func() int64
 	// DiskRest returns the least time for which a commit counts after its end, see Account.Rest. The same rules apply.
 	DiskRest func() time.Duration
+	// Routing returns the number of a tenant's messages that are being routed. The same rules apply.
+	Routing func(mountpoint string) int
 
 	all      atomic.Pointer[map[string]*Account] // immutable
 	mu       sync.Mutex                          // serializes Update
@@ -100,6 +102,8 @@ type Account struct {
 	Surcharge atomic.Int64
 	// ParkedInput is the number of bytes that paused connections have read, but not processed.
 	ParkedInput atomic.Int64
+	// Lingering is the number of its connections that have ended, but are not closed yet.
+	Lingering atomic.Int64
 	// Working is the memory of the workers that handle packets of its clients, in bytes.
 	Working atomic.Int64
 	// Publishing is held while a publisher that cannot be paused waits for room in Uncommitted, and routes its message or takes a processor for that.

@@ -32,7 +32,8 @@ const (
 
 	// A node is congested if commits take tolerableDelay more than twice the base latency.
 	tolerableDelay = 70 * time.Millisecond
-	// basePeriods is the number of periods whose lowest latency is the base. Compactions go on for a while after a flood.
+	// basePeriods is the number of periods whose lower quartile of latency is the base. Compactions go on for a while after a flood, and
+	// other load on the machine leaves a quiet period now and then.
 	basePeriods = 20
 	// usagePeriods smooths the usage of a tenant, which has pauses.
 	usagePeriods = 4
@@ -63,7 +64,8 @@ type congestion struct {
 type workMeter struct {
 	accounts    *Accounts
 	spent       atomic.Int64 // in the present period
-	usage       float64      // per second; guarded by congestion.mu
+	usage       float64      // per second; guarded by congestion.mu, like the next one
+	routing     int          // Accounts.Routing when the period began
 	rate        atomic.Int64 // 0 = unlimited
 	paidUntil   atomic.Int64 // see addDebt
 	pausedUntil atomic.Int64 // a beat.Stamp; 0 = it is not paused
@@ -114,9 +116,10 @@ func (s *Accounts) observe(now time.Time, latency time.Duration, commits int) {
 		return
 	}
 	periods, peak := float64(period)/float64(controlPeriod), 0.0
-	for _, a := range s.All() {
+	for mountpoint, a := range s.All() {
 		w := &a.work
-		w.usage += (float64(w.spent.Swap(0))/period.Seconds() - w.usage) * min(1, periods/usagePeriods)
+		usage := float64(w.spent.Swap(0))/period.Seconds() + s.routingRate(mountpoint, w)
+		w.usage += (usage - w.usage) * min(1, periods/usagePeriods)
 		peak = max(peak, w.usage)
 	}
 	c.adjust(periods, peak)
@@ -130,13 +133,24 @@ func (s *Accounts) observe(now time.Time, latency time.Duration, commits int) {
 	c.began, c.latency, c.commits, c.waits = now, 0, 0, 0
 }
 
+// routingRate estimates the work per second of the messages that a tenant has been routing for a whole period. One message can take seconds,
+// and wills and delayed messages are not timed at all. Without this, another tenant would be blamed for the busy processors.
+func (s *Accounts) routingRate(mountpoint string, w *workMeter) float64 {
+	if s.Routing == nil {
+		return 0
+	}
+	before := w.routing
+	w.routing = s.Routing(mountpoint)
+	return float64(min(before, w.routing)) * MicrosecondCost * float64(time.Second/time.Microsecond)
+}
+
 // adjust sets the rate after some periods. peak is the highest usage of a tenant.
 func (c *congestion) adjust(periods, peak float64) {
 	if c.commits > 0 {
 		latency := c.latency / time.Duration(c.commits)
 		c.recent = append(c.recent[max(0, len(c.recent)+1-basePeriods):], latency)
-		if least := slices.Min(c.recent); least < c.base || peak <= minRate || c.rate == minRate {
-			c.base = least
+		if low := slices.Sorted(slices.Values(c.recent))[len(c.recent)/4]; low < c.base || peak <= minRate || c.rate == minRate {
+			c.base = low
 		}
 	}
 	if c.waits/(periods*controlPeriod.Seconds()) > (2*c.base+tolerableDelay).Seconds() && peak > minRate {

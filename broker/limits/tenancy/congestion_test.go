@@ -98,3 +98,18 @@ func TestCongestion_WorkThatCannotPauseSlowsNoOtherTenant(t *testing.T) {
 		}
 	})
 }
+
+func TestCongestion_SlowRoutingIsNotBlamedOnOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newStoreModel(0, 0)
+		m.Routing = func(mountpoint string) int { return map[string]int{"heavy": 2}[mountpoint] }
+		for i := range 2000 {
+			m.light.Spend(time.Now(), 150_000)
+			time.Sleep(10 * time.Millisecond)
+			m.Committed(time.Now(), time.Duration(min(1, i/300))*200*time.Millisecond)
+		}
+		if n := m.light.Throttled.Load(); n != 0 {
+			t.Errorf("%d pauses of the tenant that does not keep the processors busy", n)
+		}
+	})
+}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -52,6 +54,28 @@ func TestTakeovers_BehindSlowHook(t *testing.T) {
 		close(slow)
 		if n := takeovers(); n != 200 {
 			t.Errorf("%d takeovers afterwards", n)
+		}
+	})
+}
+
+// TestTakeovers_OfConnectionsThatLinger: replaced connections whose clients do not read are not closed at once, and must not add up.
+func TestTakeovers_OfConnectionsThatLinger(t *testing.T) {
+	simulate(t, "max_connections=1", func(t *testing.T, b *brokertest.Broker) {
+		for range 2 {
+			n := 0
+			for ; n < 200; n++ {
+				if _, ack := b.TryConnect(clean("c")); ack == nil || ack.Code.IsError() {
+					break
+				}
+				synctest.Wait()
+			}
+			if n < 10 || n > 30 {
+				t.Errorf("%d takeovers", n)
+			}
+			timetest.Sleep(time.Minute)
+			if n := b.Tenants.Of("acme").Lingering.Load(); n != 0 {
+				t.Errorf("%d connections are still counted", n)
+			}
 		}
 	})
 }
