@@ -14,6 +14,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/retry"
@@ -95,6 +96,9 @@ const (
 	smallPage = 8 << 10
 	// maxScans limits the concurrent scans of a machine. Each has one entry in memory before it knows whether that fits.
 	maxScans = 8
+	// maxFetches limits the pages that are on their way from one node to the readers of one mountpoint. Answers share the link with the
+	// calls for leases and sessions, which would wait behind them.
+	maxFetches = 4
 	// scanBytes limits what is read of a partition for one page if a filter selects little.
 	scanBytes = 4 << 20
 	// longPoll is how long a node keeps a request for which it has no entries.
@@ -115,9 +119,11 @@ func (p *page) bytes() (n int64) {
 // scanSlots limits the concurrent scans to maxScans. The readers of one mountpoint get half of them, so that others do not wait
 // behind all of these. Outside the default mountpoint they also get only half of the processors. Safe for concurrent use.
 type scanSlots struct {
+	tenants      *tenancy.Accounts // set before the first scan; may be nil
 	all          chan struct{}
 	byMountpoint fair.Slots
-	named        int // limit of a mountpoint other than the default one
+	fetches      fair.Slots // see maxFetches
+	named        int        // limit of a mountpoint other than the default one
 }
 
 func newScanSlots() *scanSlots {
@@ -132,20 +138,31 @@ func (s *scanSlots) awaitTurn(ctx context.Context, r *request) (release func(), 
 	return s.byMountpoint.Take(ctx, "", maxScans/2)
 }
 
-// scan is scanPage once it is the turn of the reader.
+// readsPerWrite is the number of bytes of a page that count as one byte of tenancy.Account.Spend.
+const readsPerWrite = 8
+
+// scan is scanPage once it is the turn of the reader, and its tenant does not congest the node.
 func (s *scanSlots) scan(ctx context.Context, log *spool.Log, r *request) (*page, error) {
 	release, err := s.awaitTurn(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
+	tenant := s.tenants.Of(r.Reader.Identity().Mountpoint)
+	if tenant != nil && !retry.Sleep(ctx, tenant.Pause(time.Now())) {
+		return nil, ctx.Err()
+	}
 	select {
 	case s.all <- struct{}{}:
 		defer func() { <-s.all }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	return scanPage(log, r)
+	p, err := scanPage(log, r)
+	if err == nil && tenant != nil {
+		tenant.Spend(time.Now(), p.bytes()/readsPerWrite)
+	}
+	return p, err
 }
 
 // readPage answers a request from the log of a node, which may be nil. It changes r.From. scans is plugin.scans.
@@ -342,14 +359,26 @@ func (p *plugin) serve(ctx context.Context, n *broker.Node, _ string, body []byt
 
 var errMalformed = errors.New("malformed page of a stream")
 
+// fetch asks another node for a page. Unless the request waits for new entries, of which it gets few, it takes turns.
+func (s *scanSlots) fetch(ctx context.Context, n *broker.Node, node string, r *request) ([]byte, error) {
+	if !r.Wait {
+		release, err := s.fetches.Take(ctx, node+"\x00"+r.Reader.Identity().Mountpoint, maxFetches)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*longPoll)
+	defer cancel()
+	return call(ctx, n, node, r)
+}
+
 // fetchPage gets a page from a node, which may be n itself.
 func fetchPage(ctx context.Context, scans *scanSlots, n *broker.Node, node string, r *request) (*page, error) {
 	if node == n.Name() {
 		return readPage(ctx, scans, n.Log(logPrefix+r.Stream), r)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*longPoll)
-	defer cancel()
-	answer, err := call(ctx, n, node, r)
+	answer, err := scans.fetch(ctx, n, node, r)
 	if err != nil {
 		return nil, err
 	}

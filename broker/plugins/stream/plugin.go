@@ -52,7 +52,7 @@ func (*plugin) Name() string    { return service }
 func (*plugin) Settings() []any { return []any{&Config{}} }
 
 func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
-	p.host = host
+	p.host, p.scans.tenants = host, host.Tenants()
 	p.rows.Set(p.machineRows)
 	return p.Reload(ctx)
 }

@@ -61,7 +61,7 @@ func (e *FullError) Error() string {
 // that is the member whose turn it is. Otherwise m must be the next message that is published with b, alone; no queue of this node
 // then drops it for lack of room.
 func (r *Router) Admit(m *mqtt.Message, b *Batch) error {
-	if r.isTenant(m.Mountpoint) { // for InProgress
+	if r.isTenant(m.Mountpoint) { // for IsRouting
 		defer r.routing.enter(m.Mountpoint).leave()
 	}
 	r.match(m, b)

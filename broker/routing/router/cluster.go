@@ -332,13 +332,13 @@ func (r *Router) Routing(mountpoint string, f func()) {
 	f()
 }
 
-// InProgress returns about the number of a tenant's messages that are being routed.
-func (r *Router) InProgress(mountpoint string) int {
+// IsRouting reports whether a message of a tenant is being routed.
+func (r *Router) IsRouting(mountpoint string) bool {
 	s := r.routing.of(mountpoint)
-	return int(s.in[0].Load() + s.in[1].Load())
+	return s.in[0].Load()+s.in[1].Load() > 0
 }
 
-// hasSections reports whether the routing of a mountpoint's messages is a section. Without a cluster, only InProgress needs that.
+// hasSections reports whether the routing of a mountpoint's messages is a section. Without a cluster, only IsRouting needs that.
 func (r *Router) hasSections(mountpoint string) bool {
 	return r.cluster != nil || r.isTenant(mountpoint)
 }

@@ -39,7 +39,7 @@ type Router struct {
 	// TooWide, if set before the first message, reports whether a mountpoint may not store so many deliveries of one message.
 	// Subscriptions do not upgrade such a message from QoS 0.
 	TooWide func(mountpoint string, deliveries int) bool
-	// IsTenant, if set before the first message, selects the mountpoints for InProgress.
+	// IsTenant, if set before the first message, selects the mountpoints for IsRouting.
 	IsTenant func(mountpoint string) bool
 	// Postpone, if set before the first message, is for the messages that other nodes or offline members pass on.
 	Postpone Postpone
