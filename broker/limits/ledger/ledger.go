@@ -167,7 +167,7 @@ func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 	if all := p.Used() + n; !charge && tenantLimit < 0 && all <= free/2 && (limit <= 0 || all <= limit/2) {
 		return nil // no share can be reached, so the usual check takes no lock
 	}
-	tenant := p.ledger.isTenant(mountpoint)
+	tenant, part := p.ledger.isTenant(mountpoint), p.proportionalPart(mountpoint, limit)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -188,7 +188,7 @@ func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 	case tenant && b.Bursts && p.withinEqualPart(who, mountpoint, n, limit):
 	case n > free:
 		return ErrFull
-	case n > room:
+	case n > room, p.tenants[mountpoint]+n > part && p.usedFor(mountpoint)+n > limit/2:
 		return ErrTenantShare
 	case !who.IsZero() && n > quota.Room(p.principals[who], room):
 		return ErrUserShare

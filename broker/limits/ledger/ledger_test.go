@@ -196,6 +196,22 @@ func TestMaxMemory_KeepsRoomForOthers(t *testing.T) {
 	}
 }
 
+func TestMaxMemory_DividesSmallPools(t *testing.T) {
+	const limit = 1 << 20
+	l := &Ledger{IsTenant: func(string) bool { return true }}
+	l.MaxMemory = func(string) int64 { return l.TenantMemory().Capacity() / 5 }
+	l.LimitTenants(func() int64 { return 256 << 20 })
+	p := l.Pool(Budget{Resource: Memory, Limit: func() int64 { return limit }})
+	for i, want := range []int64{limit / 2, limit / 5, limit / 5} {
+		mountpoint := string(rune('a' + i))
+		for p.Reserve(Mountpoint(mountpoint), 1<<10) == nil {
+		}
+		if got := p.UsedIn(mountpoint); got > want || got < want-1<<10 {
+			t.Errorf("tenant %d gets %d bytes, want %d", i, got, want)
+		}
+	}
+}
+
 func TestReplicatedMemory(t *testing.T) {
 	l := &Ledger{IsTenant: func(string) bool { return true }}
 	l.LimitTenants(func() int64 { return 90_000 })

@@ -77,6 +77,19 @@ func (p *Pool) parentRefuses(who mqtt.Principal, mountpoint string, n int64) boo
 	return parent != nil && parent.Check(who, n) != nil && p.ledger.isTenant(mountpoint) && !p.small(parent, mountpoint, n)
 }
 
+// proportionalPart returns how much of a pool with some limit a tenant gets while that is more than half full: the same fraction as
+// its MaxMemory is of TenantMemory. Otherwise one that stays within its MaxMemory could still fill the smaller pools. Called without mu.
+func (p *Pool) proportionalPart(mountpoint string, limit int64) int64 {
+	all := p.parent(mountpoint)
+	if all == nil || limit <= 0 || p.ledger.MaxMemory == nil || p.ledger.MaxMemory(mountpoint) < 0 {
+		return plenty
+	}
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	fraction := float64(all.tenantLimit(mountpoint)) / float64(max(1, all.Capacity()))
+	return max(limit/smallHolding, int64(float64(limit)*min(1, fraction)))
+}
+
 // RoomIn returns how much more a tenant could reserve if it released so much first. The pool must have a limit.
 func (p *Pool) RoomIn(mountpoint string, released int64) int64 {
 	p.mu.Lock()
