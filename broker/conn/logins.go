@@ -292,7 +292,7 @@ func (s *Server) MayKeepConnection(d *Listener, c *hook.Client, own int) hook.Ve
 	case d.Mountpoint != mountpoint: // otherwise the listener is the tenant's own
 		room = quota.Room(s.slots(d).UsedIn(mountpoint), room)
 	}
-	if quota.May(has, room) || s.replaces(c) {
+	if quota.May(has, room) || s.online(c) && s.mayReplace(mountpoint, lingeringAtLastSlots) {
 		return hook.Accept
 	}
 	holder, shared := "user", "user name"
@@ -304,15 +304,15 @@ func (s *Server) MayKeepConnection(d *Listener, c *hook.Client, own int) hook.Ve
 	return hook.Verdict{Decision: hook.Deny, Outage: hook.ConnectionsOutage, Reason: key + " is nearly reached, and the client's " + holder + " has most of the connections; the rest is reserved for others. If clients share one " + shared + ", set share_connections = off"}
 }
 
-// replaces reports whether the client has a connection already, and needs no room for another one.
-func (s *Server) replaces(c *hook.Client) bool {
+// online reports whether the client has a connection already.
+func (s *Server) online(c *hook.Client) bool {
 	cl := s.Registry.Get(c.Key)
-	return cl != nil && cl.Online() && s.mayReplace(c.Key.Mountpoint)
+	return cl != nil && cl.Online()
 }
 
-// replacedFootprint returns the footprint of the connection that a client has already. It is 0 for none, and unless mayReplace.
+// replacedFootprint returns the footprint of the connection that a client has already. It is 0 for none, and if the new one needs room.
 func (s *Server) replacedFootprint(c *hook.Client) int64 {
-	if cl := s.Registry.Get(c.Key); cl != nil && s.mayReplace(c.Key.Mountpoint) {
+	if cl := s.Registry.Get(c.Key); cl != nil && s.mayReplace(c.Key.Mountpoint, lingeringAtLimit) && s.mayExceedMemory(c.Key.Mountpoint) {
 		cl.Lock()
 		defer cl.Unlock()
 		if old, ok := cl.Connection().(*Conn); ok {

@@ -95,21 +95,25 @@ func (c *Conn) releaseLingering() {
 	}
 }
 
-// A tenant's clients may replace their connections beyond its limits while fewer than minLingering are lingering, plus a lingeringShare
-// of all its connections unless it is overdrawn.
+// A client needs no room to replace its connection, unless those that its tenant has replaced add up. Beyond minLingering, they may be at
+// most a part of its connections: any number of clients can reconnect at once at max_connections, but the descriptors that a tenant
+// leaves to others are few.
 const (
-	minLingering   = 16
-	lingeringShare = 16
+	minLingering         = 16
+	lingeringAtLimit     = 2  // divisor at a limit of the tenant
+	lingeringAtLastSlots = 16 // divisor at its share of the node's connections
 )
 
 // mayReplace reports whether a client of a mountpoint needs no room to replace its connection.
-func (s *Server) mayReplace(mountpoint string) bool {
+func (s *Server) mayReplace(mountpoint string, divisor int64) bool {
 	a := s.Tenants.Of(mountpoint)
-	if a == nil {
-		return true
-	}
-	excess := a.Lingering.Load() - minLingering
-	return excess < 0 || excess < s.Connections(mountpoint)/lingeringShare && !s.Registry.Overdrawn(mountpoint)
+	return a == nil || a.Lingering.Load() < minLingering+s.Connections(mountpoint)/divisor
+}
+
+// mayExceedMemory is mayReplace for the tenant's memory.
+func (s *Server) mayExceedMemory(mountpoint string) bool {
+	a := s.Tenants.Of(mountpoint)
+	return a == nil || a.Lingering.Load() < minLingering || !s.Registry.Overdrawn(mountpoint)
 }
 
 var tenantMemoryFull = hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage,

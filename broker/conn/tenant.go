@@ -37,7 +37,7 @@ func tenantFull(c *hook.Client) hook.Verdict {
 // exemptFromTenantLimit reports whether a client may connect although its tenant is full: it is part of the broker, or
 // replaces a connection.
 func (s *Server) exemptFromTenantLimit(d *Listener, c *hook.Client) bool {
-	return d.InProcess || s.replaces(c)
+	return d.InProcess || s.online(c) && s.mayReplace(c.Key.Mountpoint, lingeringAtLimit)
 }
 
 // mayFetchSession decides whether a client's session may migrate to this node. It is charged whatever its size, so a tenant

@@ -2,6 +2,7 @@ package tenant_test
 
 import (
 	"context"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -69,12 +70,22 @@ func TestTakeovers_OfConnectionsThatLinger(t *testing.T) {
 				}
 				synctest.Wait()
 			}
-			if n < 10 || n > 30 {
+			if n < 10 || n > 50 {
 				t.Errorf("%d takeovers", n)
 			}
 			timetest.Sleep(time.Minute)
 			if n := b.Tenants.Of("acme").Lingering.Load(); n != 0 {
 				t.Errorf("%d connections are still counted", n)
+			}
+		}
+	})
+}
+
+func TestTakeovers_OfAllClientsAtOnce(t *testing.T) {
+	simulate(t, "max_connections=100", func(t *testing.T, b *brokertest.Broker) {
+		for i := range 200 { // none of the old connections reads
+			if _, ack := b.TryConnect(clean(strconv.Itoa(i % 100))); ack == nil || ack.Code.IsError() {
+				t.Fatalf("connection %d: %+v", i, ack)
 			}
 		}
 	})
