@@ -209,7 +209,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil },
 		DiskRoom: p.Pressure.DiskRoom, ShortDisk: p.Pressure.ShortDisk}
 	if !p.failedOver {
-		b.Tenants.AbsentNodes, b.Tenants.DiskRest = b.Ledger.AbsentNodes, p.Pressure.DiskRest
+		b.Tenants.AbsentNodes, b.Tenants.DiskRest, b.Tenants.ProcessorTime = b.Ledger.AbsentNodes, p.Pressure.DiskRest, p.Pressure.ProcessorTime
 	}
 	clustered := func() bool { return p.failedOver || p.Shared != nil && p.Shared.Clustered() }
 	b.Ledger.MaxMemory = func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().Memory }
@@ -228,9 +228,6 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		chain = b.chain.Load
 	}
 	b.Router = router.New(b.Metrics, cfg.Sessions.Overlapping == "each", p.Pressure.MaxRetained)
-	if !p.failedOver {
-		b.Tenants.Routing = b.Router.InProgress
-	}
 	b.Router.Retained().ChargeTo(b.Ledger, p.Pressure.RoomForRetained, func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().RetainedBytes })
 	b.drops = &dropLog{log: p.Log.With("area", "clients"), peer: b.peerOf}
 	b.Server = &conn.Server{Router: b.Router, Store: p.Store, StoreReader: p.Store, Metrics: b.Metrics, Log: p.Log.With("area", "clients"),
@@ -531,7 +528,7 @@ func (b *Broker) awaitStop(ctx context.Context, done <-chan error, limit time.Du
 // busyTenant returns a tenant whose packets, messages or wills are being processed.
 func (b *Broker) busyTenant() (mountpoint string, found bool) {
 	for mountpoint, a := range b.Tenants.All() {
-		if len(a.Processors) > 0 || a.WaitingWills.Load() > 0 || b.Router.InProgress(mountpoint) > 0 {
+		if len(a.Processors) > 0 || a.WaitingWills.Load() > 0 || b.Router.IsRouting(mountpoint) {
 			return mountpoint, true
 		}
 	}

@@ -2,7 +2,10 @@
 
 package pressure
 
-import "errors"
+import (
+	"errors"
+	"time"
+)
 
 // machineMemory is not known on this system: a share of it sets no limit.
 func machineMemory() int64 { return 0 }
@@ -22,3 +25,5 @@ func SocketMemory() (bytes int64, known bool) { return 0, false }
 
 // SafeSocketMemory is not known on this system.
 func SafeSocketMemory() int64 { return 0 }
+
+func processorTime() time.Duration { return 0 }

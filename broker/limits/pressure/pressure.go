@@ -78,6 +78,8 @@ type machine struct {
 	total    func() int64
 	disk     func(dir string) (free, size int64, err error)
 	scavenge func(now time.Time) bool
+	// processorTime is nil for a simulated machine.
+	processorTime func() time.Duration
 	// These two are nil if the limit is not that of this process.
 	outside      func() int64
 	setHeapLimit func(bytes int64) int64
@@ -107,7 +109,7 @@ func NewWithMeter(cfg *Config, dir string, alarms *alarm.List, m Meter) *Watch {
 	w := &Watch{alarms: alarms, dir: dir, stop: make(chan struct{}), wake: make(chan struct{}, 1),
 		growth: growth{signal: make(chan struct{}, 1)},
 		machine: machine{memory: inUse, collect: collect, total: machineMemory, disk: diskSpace,
-			scavenge: new(scavenger).run, outside: outsideRuntime, setHeapLimit: debug.SetMemoryLimit}}
+			scavenge: new(scavenger).run, outside: outsideRuntime, processorTime: processorTime, setHeapLimit: debug.SetMemoryLimit}}
 	if m != nil {
 		w.machine = machine{memory: m.MemoryUsed, total: m.MemoryTotal, disk: m.DiskSpace,
 			scavenge: func(time.Time) bool { return false }}
@@ -374,6 +376,14 @@ func (w *Watch) Allowance() int {
 
 // String returns the level's name.
 func (l Level) String() string { return [...]string{"normal", "high", "severe", "full"}[l] }
+
+// ProcessorTime returns the CPU time of the process so far. It is 0 where that is not measured, and for nil.
+func (w *Watch) ProcessorTime() time.Duration {
+	if w == nil || w.processorTime == nil {
+		return 0
+	}
+	return w.processorTime()
+}
 
 // NewFixed returns a Watch for tests that takes no samples. Its use of memory is what SetUsed,
 // AddHeld and AddReceived say.

@@ -36,8 +36,8 @@ type Accounts struct {
 	AbsentNodes func() int64
 	// DiskRest returns the least time for which a commit counts after its end, see Account.Rest. The same rules apply.
 	DiskRest func() time.Duration
-	// Routing returns the number of a tenant's messages that are being routed. The same rules apply.
-	Routing func(mountpoint string) int
+	// ProcessorTime returns the CPU time of the process so far, or 0. The same rules apply.
+	ProcessorTime func() time.Duration
 
 	all      atomic.Pointer[map[string]*Account] // immutable
 	mu       sync.Mutex                          // serializes Update

@@ -2,6 +2,7 @@ package tenancy
 
 import (
 	"math"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,8 @@ const (
 	AppendCost      = 512      // adding a message to a queue, besides its size
 	LoginCost       = 16 << 10 // attaching a client to its session, and detaching it
 	MicrosecondCost = 20       // handling packets
+
+	processorCost = MicrosecondCost * 1e6 // per second
 )
 
 const (
@@ -49,11 +52,13 @@ type congestion struct {
 	// base is the latency for which tenants are not to blame: that of the disk, the network and other mountpoints.
 	base   time.Duration
 	recent []time.Duration // the latencies of the last basePeriods
+	busy   float64         // processors, smoothed like the usage
 
 	// The present period:
-	began   time.Time
-	latency time.Duration // the sum for its commits
-	commits int
+	began         time.Time
+	processorTime time.Duration // at that time
+	latency       time.Duration // the sum for its commits
+	commits       int
 	// waits is the integral of the latency over the time with commits in progress, in square seconds. The mean of the commits would
 	// not fall with the rate, because a tenant makes most of them in bursts between its pauses.
 	waits      float64
@@ -64,8 +69,7 @@ type congestion struct {
 type workMeter struct {
 	accounts    *Accounts
 	spent       atomic.Int64 // in the present period
-	usage       float64      // per second; guarded by congestion.mu, like the next one
-	routing     int          // Accounts.Routing when the period began
+	usage       float64      // per second; guarded by congestion.mu
 	rate        atomic.Int64 // 0 = unlimited
 	paidUntil   atomic.Int64 // see addDebt
 	pausedUntil atomic.Int64 // a beat.Stamp; 0 = it is not paused
@@ -115,33 +119,39 @@ func (s *Accounts) observe(now time.Time, latency time.Duration, commits int) {
 	if period < controlPeriod {
 		return
 	}
-	periods, peak := float64(period)/float64(controlPeriod), 0.0
-	for mountpoint, a := range s.All() {
+	periods, peak, sum := float64(period)/float64(controlPeriod), 0.0, 0.0
+	weight := min(1, periods/usagePeriods)
+	for _, a := range s.All() {
 		w := &a.work
-		usage := float64(w.spent.Swap(0))/period.Seconds() + s.routingRate(mountpoint, w)
-		w.usage += (usage - w.usage) * min(1, periods/usagePeriods)
-		peak = max(peak, w.usage)
+		w.usage += (float64(w.spent.Swap(0))/period.Seconds() - w.usage) * weight
+		peak, sum = max(peak, w.usage), sum+w.usage
 	}
 	c.adjust(periods, peak)
+	floor := s.floor(period, weight, sum)
 	for _, a := range s.All() {
-		if a.work.usage < peak*rateDecrease { // pauses do not stop all work, so the heaviest tenant may exceed the rate
+		if c.rate == 0 || a.work.usage < peak*rateDecrease { // pauses do not stop all work, so the heaviest tenant may exceed the rate
 			a.work.rate.Store(0)
 		} else {
-			a.work.rate.Store(int64(c.rate))
+			a.work.rate.Store(int64(max(c.rate, floor)))
 		}
 	}
 	c.began, c.latency, c.commits, c.waits = now, 0, 0, 0
 }
 
-// routingRate estimates the work per second of the messages that a tenant has been routing for a whole period. One message can take seconds,
-// and wills and delayed messages are not timed at all. Without this, another tenant would be blamed for the busy processors.
-func (s *Accounts) routingRate(mountpoint string, w *workMeter) float64 {
-	if s.Routing == nil {
+// floor returns the rate below which no tenant is slowed, after a period in which all of them had some usage. Much work is not counted, such as
+// handshakes, searches, slow messages and all that of other mountpoints. If it keeps the processors busy, commits are slow whatever the
+// heaviest tenant does, so that may work as much as all the rest.
+func (s *Accounts) floor(period time.Duration, weight, usage float64) float64 {
+	if s.ProcessorTime == nil {
 		return 0
 	}
-	before := w.routing
-	w.routing = s.Routing(mountpoint)
-	return float64(min(before, w.routing)) * MicrosecondCost * float64(time.Second/time.Microsecond)
+	c, total, processors := &s.congestion, s.ProcessorTime(), float64(runtime.GOMAXPROCS(0))
+	c.busy += (min(processors, float64(total-c.processorTime)/float64(period)) - c.busy) * weight
+	c.processorTime = total
+	if c.busy < processors/2 {
+		return 0
+	}
+	return c.busy*processorCost - usage
 }
 
 // adjust sets the rate after some periods. peak is the highest usage of a tenant.

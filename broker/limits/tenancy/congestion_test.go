@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -99,12 +100,13 @@ func TestCongestion_WorkThatCannotPauseSlowsNoOtherTenant(t *testing.T) {
 	})
 }
 
-func TestCongestion_SlowRoutingIsNotBlamedOnOthers(t *testing.T) {
+func TestCongestion_UncountedWorkIsNotBlamedOnATenant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newStoreModel(0, 0)
-		m.Routing = func(mountpoint string) int { return map[string]int{"heavy": 2}[mountpoint] }
+		began, processors := time.Now(), runtime.GOMAXPROCS(0)
+		m.ProcessorTime = func() time.Duration { return time.Since(began) * time.Duration(processors) }
 		for i := range 2000 {
-			m.light.Spend(time.Now(), 150_000)
+			m.light.Spend(time.Now(), int64(processors)*80_000) // two fifths of them
 			time.Sleep(10 * time.Millisecond)
 			m.Committed(time.Now(), time.Duration(min(1, i/300))*200*time.Millisecond)
 		}
