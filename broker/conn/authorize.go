@@ -89,7 +89,7 @@ func (s *Server) RecheckAdmission(cl *registry.Client) bool {
 		return false
 	}
 	v := s.admits(c.listener, c.info)
-	if v.Decision != hook.OK && s.refuseOutsider(c.listener, c.info) != nil { // its permit does not tell
+	if v.Decision != hook.OK && s.refuseOutsider(c.listener, c.info) != nil { // the will's permit does not record how the client has logged in
 		if info, _ := cl.Info(false); info.Client == c.info && info.Will != nil {
 			cl.RefuseWill(info.Will)
 		}

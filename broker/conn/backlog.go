@@ -91,8 +91,8 @@ const (
 // backlogPages has the memory for readBacklog.
 var backlogPages queue.Pool[store.Entry]
 
-// awaitLoadTurn waits until the connection may read a page, or has ended; end is then nil. Otherwise the caller calls it with the bytes that
-// it has read.
+// awaitLoadTurn waits until the connection may read a page. The caller then calls end with the bytes that it has read. It returns nil if the
+// connection ends first.
 func (c *Conn) awaitLoadTurn() (end func(bytes int)) {
 	slots, a, ended := &c.srv.loads, c.account(), c.info.WaitContext(context.Background()).Done()
 	slots.once.Do(func() { slots.used = make(tenancy.Semaphore, maxLoaders) })

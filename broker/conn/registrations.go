@@ -69,7 +69,7 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 		releaseLarge, _ = c.awaitLargeTurn(context.Background(), account, gaveUp) // only the context could fail
 	}
 	account.Registering.Lock()
-	spendLogin(account)
+	spendLogin(account, gaveUp)
 	release := sync.OnceFunc(func() {
 		account.Registering.Unlock()
 		releaseLarge()
@@ -95,9 +95,12 @@ func (a *attachment) awaitTurn(account *tenancy.Account) bool {
 // loginPauses is the number of its tenant's pauses that a client waits for at most.
 const loginPauses = 8
 
-// spendLogin counts a login as work of a tenant, between two of its pauses if possible.
-func spendLogin(account *tenancy.Account) {
+// spendLogin counts a login as work of a tenant, between two of its pauses if possible, unless the client gives up.
+func spendLogin(account *tenancy.Account, gaveUp func() bool) {
 	for range loginPauses {
+		if gaveUp() {
+			return
+		}
 		pause := account.Pause(time.Now())
 		if pause == 0 {
 			break

@@ -36,11 +36,12 @@ func (c *Conn) limitSocket() {
 	})
 }
 
-// skipLinger keeps a TLS or WebSocket connection that is being closed from waiting for its client, if the tenant is overdrawn. A takeover
-// needs no room, so the replaced connections would add up. While memory is short it does the same for any connection with many
+// skipLinger keeps a TLS or WebSocket connection that is being closed from waiting for its client, if the tenant is overdrawn or has many
+// such connections. A takeover needs no room, so the replaced ones would add up. While memory is short it does the same for any connection with many
 // token rules, which are no longer charged. Called with the lock held.
 func (c *Conn) skipLinger() {
-	if (c.listener.TLS || c.listener.WebSocket) && c.login >= admitted && c.srv.Registry.Overdrawn(c.info.Key.Mountpoint) ||
+	mountpoint := c.info.Key.Mountpoint
+	if (c.listener.TLS || c.listener.WebSocket) && c.login >= admitted && (c.srv.Registry.Overdrawn(mountpoint) || !c.srv.mayReplace(mountpoint, lingeringAtLimit)) ||
 		c.srv.Pressure.Level() >= pressure.High && c.info.Grants().Bytes() > registry.LargeGrants {
 		c.control(socket.Shutdown)
 	}

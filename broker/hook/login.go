@@ -25,7 +25,7 @@ type Login struct {
 func (reg *Register) Vouch(l Login) { reg.AsSent().login = l }
 
 // Login describes the login after Chain.AuthOnRegister has accepted the client. It is zero if no plugin was asked. Bound is
-// also set if the listener shares the plugin, or that has chosen the mountpoint.
+// also set if the listener shares the plugin, or the plugin has chosen the mountpoint.
 func (reg *Register) Login() Login { return reg.login }
 
 // Authenticated sets the principal of a client. The broker calls it when the names are final.

@@ -188,8 +188,10 @@ func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 	case tenant && b.Bursts && p.withinEqualPart(who, mountpoint, n, limit):
 	case n > free:
 		return ErrFull
-	case n > room, p.tenants[mountpoint]+n > part && p.usedFor(mountpoint)+n > limit/2:
+	case n > room:
 		return ErrTenantShare
+	case p.tenants[mountpoint] >= part && p.usedFor(mountpoint)+n > limit/2: // without n, so that Hold.Admit passes eventually
+		return ErrTenantPart
 	case !who.IsZero() && n > quota.Room(p.principals[who], room):
 		return ErrUserShare
 	}
@@ -209,7 +211,7 @@ func (p *Pool) withinEqualPart(who mqtt.Principal, mountpoint string, n, limit i
 }
 
 // Charge adds n, which may be negative, whatever the limits. It is for what cannot be refused any more, such as restored
-// or acknowledged data. See Overdraft.
+// or acknowledged data. See Overdrawn.
 func (p *Pool) Charge(who mqtt.Principal, n int64) {
 	if n != 0 {
 		p.mu.Lock()

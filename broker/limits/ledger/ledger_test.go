@@ -206,9 +206,31 @@ func TestMaxMemory_DividesSmallPools(t *testing.T) {
 		mountpoint := string(rune('a' + i))
 		for p.Reserve(Mountpoint(mountpoint), 1<<10) == nil {
 		}
-		if got := p.UsedIn(mountpoint); got > want || got < want-1<<10 {
+		if got := p.UsedIn(mountpoint); got > want+1<<10 || got < want-1<<10 {
 			t.Errorf("tenant %d gets %d bytes, want %d", i, got, want)
 		}
+	}
+	l.MaxMemory = func(string) int64 { return 1 << 20 }
+	if err := p.Hold(Mountpoint("d")).Admit(limit / 20); err != nil {
+		t.Errorf("the only message of a tenant: %v", err)
+	}
+}
+
+func TestMaxMemory_OnALargeMachine(t *testing.T) {
+	limit := int64(32 << 20)
+	l := &Ledger{IsTenant: func(string) bool { return true }, MaxMemory: func(string) int64 { return limit }}
+	l.LimitTenants(func() int64 { return 8 << 30 })
+	for _, name := range []string{"a", "b", "c"} {
+		for p := l.Pool(Budget{Name: name, Resource: Memory}); p.Reserve(Mountpoint("acme"), 64<<10) == nil; {
+		}
+	}
+	all := l.TenantMemory()
+	if n := all.UsedIn("acme"); n > limit+1<<20 || all.Overdrawn("acme") {
+		t.Errorf("the tenant has %d bytes", n)
+	}
+	limit /= 2
+	if !all.Overdrawn("acme") {
+		t.Error("it is not overdrawn with a lower limit")
 	}
 }
 

@@ -3,14 +3,15 @@ package ledger
 // Pool.Charge can take a tenant beyond its share of a memory pool, or its limit there. This overdraft counts against that tenant alone, or it would
 // use up the room that the shares keep for the others. Releases repay it first.
 
-// overdraftShare is the divisor of the limit of a pool, or of a tenant's lower one, for the overdraft that is tolerated.
+// overdraftShare is the divisor of a limit for the excess that is tolerated.
 const overdraftShare = 8
 
 // Overdrawn reports whether a tenant is so far beyond its share or its limit that it should get nothing more that is otherwise charged unchecked.
 func (p *Pool) Overdrawn(mountpoint string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.overdrafts[mountpoint] > min(p.Capacity(), p.tenantLimit(mountpoint))/overdraftShare
+	own := p.tenantLimit(mountpoint) // it may have changed since the charges
+	return p.overdrafts[mountpoint] > p.Capacity()/overdraftShare || p.tenants[mountpoint] > own+own/overdraftShare
 }
 
 // usedFor returns the charges that count when a mountpoint reserves. Called with mu held.

@@ -10,7 +10,10 @@ import (
 // ErrTenantMemory is the error of Pool.Reserve and Pool.Check if the pool has room, but Ledger.TenantMemory has none.
 var ErrTenantMemory = errors.New("the tenant or its user has reached its share of memory_limit in all pools together, or its max_memory (see ledger show pool=tenant_memory)")
 
-// ErrReplicatedMemory is the same for Ledger.ReplicatedMemory.
+// ErrTenantPart is their error if the pool is more than half full, and the tenant has as large a part of it as of Ledger.TenantMemory.
+var ErrTenantPart = errors.New("the tenant has reached the part of the limit that corresponds to its max_memory")
+
+// ErrReplicatedMemory is ErrTenantMemory for Ledger.ReplicatedMemory.
 var ErrReplicatedMemory = errors.New("the tenant has reached its share of the memory for what all nodes keep, or a third of its max_memory (see ledger show pool=tenant_replicated)")
 
 const (
@@ -24,6 +27,8 @@ const (
 	// little, for example for the commands that delete its data. These are the divisors of the limit for both.
 	smallReservation = 32
 	smallHolding     = 256
+	// For the holding, a tenant's own limit replaces that of the pool, down to leastForSmall bytes.
+	leastForSmall = 64 << 20
 )
 
 // LimitTenants opens the pool TenantMemory. limit returns memory_limit in bytes, 0 = unlimited. It must be called before
@@ -84,10 +89,8 @@ func (p *Pool) proportionalPart(mountpoint string, limit int64) int64 {
 	if all == nil || limit <= 0 || p.ledger.MaxMemory == nil || p.ledger.MaxMemory(mountpoint) < 0 {
 		return plenty
 	}
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	fraction := float64(all.tenantLimit(mountpoint)) / float64(max(1, all.Capacity()))
-	return max(limit/smallHolding, int64(float64(limit)*min(1, fraction)))
+	fraction := float64(all.limitOf(mountpoint)) / float64(max(1, all.Capacity()))
+	return max(1, limit/smallHolding, int64(float64(limit)*min(1, fraction)))
 }
 
 // RoomIn returns how much more a tenant could reserve if it released so much first. The pool must have a limit.
@@ -152,5 +155,12 @@ func (p *Pool) replicatedRefuses(mountpoint string, n int64) bool {
 // small reports whether a reservation is granted although a pool that sums up this one has no room.
 func (p *Pool) small(sum *Pool, mountpoint string, n int64) bool {
 	limit := sum.Capacity()
-	return n <= limit/smallReservation && p.UsedIn(mountpoint) < limit/smallHolding
+	return n <= limit/smallReservation && p.UsedIn(mountpoint) < min(limit, max(leastForSmall, sum.limitOf(mountpoint)))/smallHolding
+}
+
+// limitOf is tenantLimit for a caller that does not hold mu.
+func (p *Pool) limitOf(mountpoint string) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.tenantLimit(mountpoint)
 }

@@ -216,7 +216,7 @@ func (c *cache) budget(hold *ledger.Hold) sparkplug.Budget {
 			}
 			own := hold.Principal().Identity().Mountpoint
 			from := own
-			if !errors.Is(err, ledger.ErrTenantMemory) { // the births of others are not the cause of that
+			if !errors.Is(err, ledger.ErrTenantMemory) && !errors.Is(err, ledger.ErrTenantPart) { // the births of others are not the cause of those
 				from = c.largest(own)
 			}
 			if !c.evict(from) && from == own {

@@ -96,7 +96,7 @@ const (
 	smallPage = 8 << 10
 	// maxScans limits the concurrent scans of a machine. Each has one entry in memory before it knows whether that fits.
 	maxScans = 8
-	// maxFetches limits the pages that are on their way from one node to the readers of one mountpoint. Answers share the link with the
+	// maxFetches limits the pages that are on their way from one node to the readers of one tenant. Answers share the link with the
 	// calls for leases and sessions, which would wait behind them.
 	maxFetches = 4
 	// scanBytes limits what is read of a partition for one page if a filter selects little.
@@ -359,10 +359,10 @@ func (p *plugin) serve(ctx context.Context, n *broker.Node, _ string, body []byt
 
 var errMalformed = errors.New("malformed page of a stream")
 
-// fetch asks another node for a page. Unless the request waits for new entries, of which it gets few, it takes turns.
+// fetch asks another node for a page. A tenant's request takes turns, unless it waits for new entries, of which it gets few.
 func (s *scanSlots) fetch(ctx context.Context, n *broker.Node, node string, r *request) ([]byte, error) {
-	if !r.Wait {
-		release, err := s.fetches.Take(ctx, node+"\x00"+r.Reader.Identity().Mountpoint, maxFetches)
+	if mountpoint := r.Reader.Identity().Mountpoint; !r.Wait && s.tenants.Of(mountpoint) != nil {
+		release, err := s.fetches.Take(ctx, node+"\x00"+mountpoint, maxFetches)
 		if err != nil {
 			return nil, err
 		}

@@ -70,12 +70,13 @@ const connectReserve = 16
 
 // check returns an error if a mountpoint is a tenant without room for further records.
 func (t *Table) check(mountpoint string, connects bool) error {
-	if t.node.Registry.Tenants.Of(mountpoint) == nil {
+	tenant := t.node.Registry.Tenants.Of(mountpoint)
+	if tenant == nil {
 		return nil
 	}
 	full := func(p *ledger.Pool) bool {
 		limit := p.Capacity()
-		if limit <= 0 || p.Used() < limit/2 {
+		if limit <= 0 || p.Used() < limit/2 && tenant.Limits().Memory < 0 {
 			return false
 		}
 		room := p.RoomIn(mountpoint, 0)
