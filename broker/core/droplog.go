@@ -131,7 +131,7 @@ var whyDropped = [mqtt.DropReasons]string{
 	mqtt.DropClientRejected: "the client acknowledged it with an error",
 	mqtt.DropHook:           "a plugin refused it in on_deliver, a script failed there, or a bridge would return it to its source; explain last shows which",
 	mqtt.DropLinkDown:       "the client's node cannot be reached, and QoS 0 messages are not queued for it",
-	mqtt.DropLinkFull:       "the queue to the client's node has reached cluster.spill_limit",
+	mqtt.DropLinkFull:       "the queue to the client's node has reached cluster.spill_limit, or the tenant its share of that or of memory",
 	mqtt.DropTenantFull:     "the queues of the client's tenant have reached its max_queued_bytes",
 	mqtt.DropUserFull: "the client's queue has reached its fair share of memory_limit; or " +
 		"min_free_disk (or memory_limit, without a store on disk) is nearly reached and the sessions of this user or its tenant hold much, compared with the room that is left; or memory is low and they hold a quarter of memory_limit in shared subscriptions or lifo queues",

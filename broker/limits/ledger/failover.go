@@ -1,5 +1,7 @@
 package ledger
 
+import "github.com/lunemq/lunemq/broker/limits/quota"
+
 // SetAbsentNodes sets the number of other nodes that are unreachable or have failed over. All their clients may come to
 // this node, so in a pool with Budget.Migrates a tenant gets its limit once more for each of them. When they are back, a
 // tenant keeps the higher limit until it is within its own again.
@@ -39,7 +41,24 @@ func (p *Pool) raised(mountpoint string, limit int64) int64 {
 		delete(p.inherited, mountpoint)
 	}
 	nodes := 1 + max(p.ledger.absent.Load(), p.inherited[mountpoint])
-	return min(limit, plenty/nodes) * nodes
+	all := min(limit, plenty/nodes) * nodes
+	if nodes > 1 && p == p.ledger.tenantMemory {
+		return min(all, p.guaranteeing(limit))
+	}
+	return all
+}
+
+// guaranteeing returns how far a MaxMemory can be raised without taking what the others are guaranteed: memory does not grow when a
+// node fails. There is no guarantee if all limits together exceed what tenants can get.
+func (p *Pool) guaranteeing(limit int64) int64 {
+	if p.ledger.TotalMaxMemory == nil {
+		return plenty
+	}
+	total, room := p.ledger.TotalMaxMemory(), quota.Room(0, p.Capacity())
+	if total <= 0 || total > room {
+		return plenty
+	}
+	return max(limit, int64(float64(room)*min(1, float64(limit)/float64(total))))
 }
 
 // FarAboveLimit reports whether a tenant has more than twice its Budget.TenantLimit, in a pool with Budget.Migrates. That limit includes those

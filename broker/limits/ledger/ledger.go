@@ -59,6 +59,8 @@ type Ledger struct {
 	IsTenant func(mountpoint string) bool
 	// MaxMemory is the Budget.TenantLimit of TenantMemory. Set it before LimitTenants; it may be nil.
 	MaxMemory func(mountpoint string) int64
+	// TotalMaxMemory returns the sum of MaxMemory for the tenants that have one. The same rules apply.
+	TotalMaxMemory func() int64
 	// DiskRoom returns the bytes that CheckDisk divides, for a tenant or for others; negative = no shares apply. The rules of
 	// IsTenant hold for it too.
 	DiskRoom func(tenant bool) int64

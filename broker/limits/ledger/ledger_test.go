@@ -216,6 +216,19 @@ func TestMaxMemory_DividesSmallPools(t *testing.T) {
 	}
 }
 
+func TestMaxMemory_FailoverLeavesTheGuaranteeOfOthers(t *testing.T) {
+	for percent, want := range map[int64]int64{10: 20, 40: 45, 48: 90} { // two tenants; the last ones have no guarantee
+		l := &Ledger{IsTenant: func(string) bool { return true }}
+		l.MaxMemory = func(string) int64 { return l.TenantMemory().Capacity() / 100 * percent }
+		l.TotalMaxMemory = func() int64 { return 2 * l.MaxMemory("") }
+		l.LimitTenants(func() int64 { return 512 << 20 })
+		l.SetAbsentNodes(1)
+		if got := (l.TenantMemory().RoomIn("a", 0) + 1<<10) * 100 / l.TenantMemory().Capacity(); got != want {
+			t.Errorf("a limit of %d %% is raised to %d %%, want %d", percent, got, want)
+		}
+	}
+}
+
 func TestMaxMemory_OnALargeMachine(t *testing.T) {
 	limit := int64(32 << 20)
 	l := &Ledger{IsTenant: func(string) bool { return true }, MaxMemory: func(string) int64 { return limit }}

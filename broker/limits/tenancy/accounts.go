@@ -2,6 +2,7 @@ package tenancy
 
 import (
 	"maps"
+	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -39,10 +40,11 @@ type Accounts struct {
 	// ProcessorTime returns the CPU time of the process so far, or 0. The same rules apply.
 	ProcessorTime func() time.Duration
 
-	all      atomic.Pointer[map[string]*Account] // immutable
-	mu       sync.Mutex                          // serializes Update
-	whenFull atomic.Int64                        // of the broker
-	outside  Pacer                               // of all mountpoints that are not tenants
+	all       atomic.Pointer[map[string]*Account] // immutable
+	mu        sync.Mutex                          // serializes Update
+	maxMemory atomic.Int64                        // see TotalMaxMemory
+	whenFull  atomic.Int64                        // of the broker
+	outside   Pacer                               // of all mountpoints that are not tenants
 
 	congestion congestion
 }
@@ -87,8 +89,16 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 			all[mountpoint].paidUntil.Store(0)
 		}
 	}
+	var total int64
+	for _, a := range all {
+		total += min(max(0, a.Limits().Memory), math.MaxInt64-total)
+	}
+	s.maxMemory.Store(total)
 	s.all.Store(&all)
 }
+
+// TotalMaxMemory returns the sum of Limits.Memory for the tenants that have that limit.
+func (s *Accounts) TotalMaxMemory() int64 { return s.maxMemory.Load() }
 
 // Account has the limits and the counters of one mountpoint on this machine. Safe for concurrent use.
 type Account struct {
