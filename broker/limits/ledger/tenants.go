@@ -27,8 +27,8 @@ const (
 	// little, for example for the commands that delete its data. These are the divisors of the limit for both.
 	smallReservation = 32
 	smallHolding     = 256
-	// For the holding, a tenant's own limit replaces that of the pool, down to leastForSmall bytes.
-	leastForSmall = 64 << 20
+	// For the holding, a tenant's own limit replaces that of the pool, down to leastForSmall bytes. With less, its commands would fail.
+	leastForSmall = 96 << 20
 )
 
 // LimitTenants opens the pool TenantMemory. limit returns memory_limit in bytes, 0 = unlimited. It must be called before
