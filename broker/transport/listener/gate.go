@@ -7,10 +7,6 @@ import (
 	"time"
 )
 
-// perCPU is the number of concurrent TLS handshakes for each CPU. It is small, so that the first
-// clients of a connection storm are served before they time out, and connected clients get the processor soon.
-const perCPU = 4
-
 // Gate limits the TLS handshakes that the broker computes at a time, for all listeners together.
 // Handshakes that wait for their client do not count. Safe for concurrent use; nil has no limit.
 type Gate struct {
@@ -22,12 +18,13 @@ type Gate struct {
 	chains *Gate
 }
 
-// NewGate returns a gate for 4 concurrent handshakes for each CPU.
-func NewGate() *Gate { return newGate(perCPU * runtime.GOMAXPROCS(0)) }
+// NewGate returns a gate that leaves a quarter of the processors to other work, rounded up, unless there is only one. While all of
+// them are busy, Go polls the network only every 10 ms, and each step of a replicated commit would wait for that.
+func NewGate() *Gate { return newGate(max(1, runtime.GOMAXPROCS(0)*3/4)) }
 
 func newGate(n int) *Gate {
 	waiting := new(atomic.Int64)
-	chains := &Gate{slots: make(chan struct{}, max(1, n/perCPU)+1), spare: 1, waiting: waiting}
+	chains := &Gate{slots: make(chan struct{}, n+1), spare: 1, waiting: waiting}
 	return &Gate{slots: make(chan struct{}, n), waiting: waiting, chains: chains}
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -91,6 +92,12 @@ func TestMemory_WhichHandshakeIsCancelled(t *testing.T) {
 	}
 }
 
+func TestGate_LeavesAProcessor(t *testing.T) {
+	if slots, processors := cap(NewGate().slots), runtime.GOMAXPROCS(0); slots < 1 || slots >= max(2, processors) {
+		t.Errorf("%d handshakes at a time on %d processors", slots, processors)
+	}
+}
+
 func TestGate_ListenersTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := newGate(1)
@@ -130,7 +137,7 @@ func TestGate_KnownAddressHasOwnLane(t *testing.T) {
 }
 
 func TestGate_ListenerCannotHoldAllCertificateChecks(t *testing.T) {
-	gate := newGate(2 * perCPU)
+	gate := newGate(2)
 	busy := gate.lane().forChains()
 	for err := error(nil); err == nil; {
 		_, err = busy.acquire(0, nil)

@@ -5,8 +5,10 @@ package security
 import (
 	"cmp"
 	"crypto/rand"
+	"crypto/tls"
 	"fmt"
 	mathrand "math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/transport/listener/certtest"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
 
@@ -28,13 +31,18 @@ func TestAcceptance_ResourcesOfCluster(t *testing.T) {
 	t.Run("presence churn", func(t *testing.T) {
 		floodCluster(t, presenceChurn, "plugins.events=on", "presence.all.clients=*", "presence.all.mountpoint=acme")
 	})
+	t.Run("handshakes and large messages", func(t *testing.T) {
+		pair := certtest.NewCA(t, "authority").Issue(t, "broker", nil)
+		floodCluster(t, handshakesAndMessages, "listener.ssl.acme=127.0.0.1:0", "listener.ssl.acme.mountpoint=acme",
+			"listener.ssl.acme.certfile="+pair.CertFile, "listener.ssl.acme.keyfile="+pair.KeyFile)
+	})
 }
 
 // clusterFlood starts the clients of the greedy tenant in floods.
 type clusterFlood func(x *e2etest.Cluster, acme *tenant, floods *sync.WaitGroup)
 
 func floodCluster(t *testing.T, flood clusterFlood, set ...string) {
-	const limit, patience = 512 << 20, 3 * time.Second
+	const limit, patience, longest = 512 << 20, 3 * time.Second, 10 * time.Second
 	x := e2etest.NewCluster(t)
 	x.Replicas, x.Set = 3, []string{fmt.Sprint("memory_limit=", limit), "admin.rate_limit=0", "listener.tcp.acme=127.0.0.1:0",
 		"listener.tcp.acme.mountpoint=acme", "listener.tcp.beta=127.0.0.1:0", "listener.tcp.beta.mountpoint=beta",
@@ -66,6 +74,9 @@ func floodCluster(t *testing.T, flood clusterFlood, set ...string) {
 	t.Logf("rounds of the other tenant: median %v, longest %v", median, slices.Max(rounds))
 	if median > patience {
 		t.Errorf("most rounds of the other tenant took more than %v", patience)
+	}
+	if slices.Max(rounds) > longest {
+		t.Errorf("a round of the other tenant took more than %v", longest)
 	}
 	for _, node := range x.Nodes[1:4] {
 		checkPeakMemory(t, node, limit)
@@ -184,4 +195,43 @@ func scatteredSubscriptions(x *e2etest.Cluster, acme *tenant, floods *sync.WaitG
 			}
 		})
 	}
+}
+
+// handshakesAndMessages begins TLS handshakes at one node, while persistent clients of all nodes send large messages.
+func handshakesAndMessages(x *e2etest.Cluster, acme *tenant, floods *sync.WaitGroup) {
+	end, hello := time.Now().Add(20*time.Second), clientHello()
+	for range 48 {
+		floods.Go(func() {
+			for time.Now().Before(end) {
+				if c, err := net.Dial("tcp", x.Nodes[1].Ready["ssl.acme"]); err == nil { // it may be refused
+					_, _ = c.Write(hello)
+					_, _ = c.Read(make([]byte, 1))
+					_ = c.Close()
+				}
+			}
+		})
+	}
+	payload := make([]byte, 900_000)
+	_, _ = rand.Read(payload)
+	for i := range 12 {
+		acme.broker = x.Nodes[1+i%3]
+		c := acme.client()
+		floods.Go(func() {
+			for err := error(nil); err == nil && time.Now().Before(end); {
+				err = c.publish(fmt.Sprint(i%6), payload, true)
+			}
+		})
+	}
+}
+
+// clientHello returns the first message of a TLS client. Its curve takes the server long.
+func clientHello() []byte {
+	client, server := net.Pipe()
+	defer server.Close()
+	go func() { // it fails when server is closed
+		_ = tls.Client(client, &tls.Config{ServerName: "broker", CurvePreferences: []tls.CurveID{tls.CurveP521}}).Handshake()
+	}()
+	hello := make([]byte, 16<<10)
+	n, _ := server.Read(hello)
+	return hello[:n]
 }
