@@ -241,6 +241,9 @@ func TestMaxMemory_OnALargeMachine(t *testing.T) {
 	if n := all.UsedIn("acme"); n > limit+1<<20 || all.Overdrawn("acme") {
 		t.Errorf("the tenant has %d bytes", n)
 	}
+	if l.Pool(Budget{Name: "d", Resource: Memory}).Reserve(Mountpoint("acme"), 24<<20) == nil {
+		t.Error("a large reservation passes as a small one")
+	}
 	limit /= 2
 	if !all.Overdrawn("acme") {
 		t.Error("it is not overdrawn with a lower limit")

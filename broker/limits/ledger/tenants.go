@@ -27,7 +27,7 @@ const (
 	// little, for example for the commands that delete its data. These are the divisors of the limit for both.
 	smallReservation = 32
 	smallHolding     = 256
-	// For the holding, a tenant's own limit replaces that of the pool, down to leastForSmall bytes. With less, its commands would fail.
+	// A tenant's own limit replaces that of the pool, down to leastForSmall bytes. With less, its commands would fail.
 	leastForSmall = 96 << 20
 )
 
@@ -154,8 +154,8 @@ func (p *Pool) replicatedRefuses(mountpoint string, n int64) bool {
 
 // small reports whether a reservation is granted although a pool that sums up this one has no room.
 func (p *Pool) small(sum *Pool, mountpoint string, n int64) bool {
-	limit := sum.Capacity()
-	return n <= limit/smallReservation && p.UsedIn(mountpoint) < min(limit, max(leastForSmall, sum.limitOf(mountpoint)))/smallHolding
+	limit := min(sum.Capacity(), max(leastForSmall, sum.limitOf(mountpoint)))
+	return n <= limit/smallReservation && p.UsedIn(mountpoint) < limit/smallHolding
 }
 
 // limitOf is tenantLimit for a caller that does not hold mu.
