@@ -127,7 +127,7 @@ func (b *bridge) proveBrokerID(there *wire) {
 	}
 	there.proved = true
 	p := &packet.Unsubscribe{PacketID: idProofPacketID, Filters: []string{idQueryPrefix + b.set.brokerID}}
-	if b.set.proof != "" && !b.ofTenant() { // the tenant could impersonate the bridges of others with it
+	if b.set.proof != "" && b.spec.mountpoint() == "" { // another may become a tenant, which could impersonate the bridges of others with it
 		p.Filters = append(p.Filters, idProofPrefix+b.set.proof)
 	}
 	there.send(p)

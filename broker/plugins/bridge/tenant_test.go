@@ -15,8 +15,8 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
 )
 
-// TestTenant_RemoteClaimsLoopback: a tenant's remote broker answers with this broker's ID. It gets no proof of that ID, and
-// its messages do not suppress equal ones in a bridge of another mountpoint.
+// TestTenant_RemoteClaimsLoopback: a tenant's remote broker answers with this broker's ID. It gets no proof of that ID, even
+// before tenant add, and its messages do not suppress equal ones in a bridge of another mountpoint.
 func TestTenant_RemoteClaimsLoopback(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -24,7 +24,6 @@ func TestTenant_RemoteClaimsLoopback(t *testing.T) {
 	}
 	defer l.Close()
 	b, p := start(t, brokertest.Options{}, nowhere)
-	b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
 	p.configure("bridge.tcp.br="+b.Addr, "bridge.tcp.br.topic.1=t in 1 copy/ $empty", "bridge.tcp.br.mqtt_version=4",
 		"bridge.tcp.acme="+l.Addr().String(), "bridge.tcp.acme.topic.1=* both 1", "bridge.tcp.acme.mqtt_version=4", "bridge.tcp.acme.mountpoint=acme")
 	c, err := l.Accept()
@@ -50,6 +49,7 @@ func TestTenant_RemoteClaimsLoopback(t *testing.T) {
 			if len(got.Filters) != 1 {
 				t.Errorf("the remote broker got %q", got.Filters)
 			}
+			b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
 			p.wait("up", func(bridge.Row) bool {
 				return slices.ContainsFunc(p.Rows(), func(r bridge.Row) bool { return r.Name == "br" && isUp(r) })
 			})
