@@ -7,6 +7,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin/diagnose"
 	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/transport/listener"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/telemetry/alarm"
@@ -19,7 +20,7 @@ import (
 // [HookProvider], [DefaultEnabled], [DefaultPrioritized], [VerneMQOptional], [RuleGranter], [SettingHasher], [Registrar],
 // [CommandProvider], [SubcommandProvider], [MetricProvider],
 // [AlarmProvider], [RouteProvider], [AddressProvider], [Exporter], [Checker], [Warner], [ChangeWarner],
-// [Examiner], [DisabledExaminer] and [StatusReporter].
+// [Examiner], [DisabledExaminer], [StatusReporter] and [Restorer].
 //
 // A plugin with hooks takes part in decisions about clients, so the operator controls it: it runs while
 // plugins.NAME is on, and plugins.NAME.priority is its position in the chain. It stops after the last client
@@ -184,6 +185,13 @@ type Examiner interface {
 // DisabledExaminer is a plugin with checks for doctor that apply while it is off.
 type DisabledExaminer interface {
 	ExamineDisabled(cfg *conf.Result) []diagnose.Finding
+}
+
+// Restorer is a plugin whose shared records must fit the configuration, which lunemq restore does not set back.
+type Restorer interface {
+	// Restore may change the records of the backup before they replace the present ones, which are empty if they are missing or
+	// damaged. It returns lines for the operator. An error cancels the restore. The plugin does not run.
+	Restore(ctx context.Context, cfg *conf.Result, present, backup *shared.Replica) (notes []string, err error)
 }
 
 // StatusReporter is a plugin that may know why no client can connect. The broker logs that at its start, and

@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/internal/settings"
+	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/broker/transport/listener"
 	"github.com/lunemq/lunemq/conf"
@@ -200,6 +201,18 @@ func (p *Program) Examine(ctx context.Context, cfg *conf.Result) []diagnose.Find
 		}
 	}
 	return slices.Concat(found...)
+}
+
+// RestoreRecords calls Restorer.Restore for the plugins that a configuration enables, and stops at the first error.
+func (p *Program) RestoreRecords(ctx context.Context, cfg *conf.Result, present, backup *shared.Replica) (notes []string, err error) {
+	for _, x := range enabled[Restorer](p, cfg) {
+		more, err := x.Restore(ctx, cfg, present, backup)
+		if err != nil {
+			return nil, err
+		}
+		notes = append(notes, more...)
+	}
+	return notes, nil
 }
 
 // status returns the first status that a plugin reports, or "".

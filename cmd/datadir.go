@@ -9,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin/progress"
+	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store/datadir"
 	"github.com/lunemq/lunemq/cluster"
 	"github.com/lunemq/lunemq/cluster/membership/etcd"
@@ -57,7 +58,11 @@ func restore(ctx context.Context, p process, o options) int {
 		data := broker.Core(res).DataDir
 		status := progress.Start(p.stderr, "restore")
 		status.Set("copying and verifying the backup")
-		err = datadir.Restore(ctx, data, p.args[0], o.replace, status.Writer(p.stdout), cluster.PrepareRestore)
+		err = datadir.Restore(ctx, data, p.args[0], o.replace, status.Writer(p.stdout), datadir.Adjustments{
+			Store: cluster.PrepareRestore,
+			Records: func(present, backup *shared.Replica) ([]string, error) {
+				return p.program.RestoreRecords(ctx, res, present, backup)
+			}})
 		status.Stop()
 		// A failed restore may have created the lock file.
 		for _, name := range []string{datadir.LockFile, datadir.Store, datadir.Keys, datadir.Shared, datadir.SettingsApplied, conf.RuntimeFile} {

@@ -63,3 +63,41 @@ func TestRestore(t *testing.T) {
 	r.Says("query 'SELECT payload FROM messages'", "| first   |\n+---------+\n")
 	restore(1, "is in use by another lunemq", copied, "--conf", file, "--set", data, "--replace")
 }
+
+// TestRestore_KeepsTenantsIsolated: the configuration keeps the listeners of tenants, so no restore may open them unnoticed.
+func TestRestore_KeepsTenantsIsolated(t *testing.T) {
+	dir := t.TempDir()
+	file, backup, data := filepath.Join(dir, "lunemq.conf"), filepath.Join(dir, "backup"), "data_dir="+filepath.Join(dir, "data")
+	text := "listener.tcp.default = 127.0.0.1:0\nlistener.tcp.acme = 127.0.0.2:0\nlistener.tcp.acme.mountpoint = acme\nplugins.passwd = off\nplugins.acl = off\n"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	restore := func(want int, text, data string) {
+		t.Helper()
+		if out, got := e2etest.Command("restore", backup, "--replace", "--conf", file, "--set", data); got != want || !strings.Contains(out, text) {
+			t.Errorf("got %d %s, want %d %q", got, out, want, text)
+		}
+	}
+	r := e2etest.Serve(t, file, data)
+	r.Says("tenant add mountpoint=old max_connections=11", "Done")
+	r.Says("store backup "+backup, "Done")
+	r.Says("tenant set mountpoint=old max_connections=22", "Done")
+	r.Says("tenant add mountpoint=acme max_connections=33", "Done")
+	r.Says("tenant add mountpoint=gone", "Done")
+	r.Says("tenant delete mountpoint=gone", "Done")
+	r.End(0)
+
+	restore(0, "acme is no tenant in this backup, so listener.tcp.acme admits all", "data_dir="+filepath.Join(dir, "new"))
+	restore(0, "The tenant acme is newer than the backup", data)
+	r = e2etest.Serve(t, file, data)
+	r.Says("tenant show mountpoint=old", "| 11 ")
+	r.Says("tenant show mountpoint=acme", "| 33 ")
+	r.Says("tenant show --deleted", "| gone ")
+
+	if err := os.Remove(filepath.Join(backup, "shared.db")); err != nil {
+		t.Fatal(err)
+	}
+	r.Says("store verify "+backup, "the backup is incomplete")
+	r.End(0)
+	restore(1, "the backup is incomplete", data)
+}

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -140,8 +139,7 @@ func (a *Admin) write(dir, node string, d backupSource) error {
 		}
 	}
 	if err == nil {
-		text, _ := json.Marshal(datadir.BackupInfo{Node: node, Version: a.Version, Made: time.Now().UTC().Truncate(time.Second)})
-		err = atomicfile.Write(filepath.Join(dir, datadir.BackupFile), append(text, '\n'), 0o600) // also syncs dir
+		err = datadir.FinishBackup(dir, datadir.BackupInfo{Node: node, Version: a.Version, Made: time.Now().UTC().Truncate(time.Second)})
 	}
 	if err == nil {
 		err = atomicfile.SyncDir(filepath.Dir(dir))
@@ -174,7 +172,7 @@ func (a *Admin) verify(ctx context.Context, d *pebblestore.Store, c *admin.Call)
 	case 0:
 		err = d.Backup(copied)
 	case 1:
-		if _, err = shared.Open(filepath.Join(c.Words[0], datadir.Shared)); err == nil {
+		if _, err = datadir.CheckBackup(c.Words[0]); err == nil {
 			err = datadir.CopyStore(filepath.Join(c.Words[0], datadir.Store), copied)
 		}
 	default:

@@ -21,11 +21,49 @@ import (
 // syncDir is replaced by tests.
 var syncDir = atomicfile.SyncDir
 
+// backupFiles are the files that a backup may have besides Store and BackupFile.
+var backupFiles = []string{Keys, Shared, SettingsApplied, conf.RuntimeFile}
+
 // BackupInfo says which broker made a backup, and when.
 type BackupInfo struct {
 	Node    string    `json:"node"`
 	Version string    `json:"version"`
 	Made    time.Time `json:"made"`
+	// Files has the names in its directory, so that an incomplete copy is noticed.
+	Files []string `json:"files"`
+}
+
+// FinishBackup adds the names in a directory to info, writes it there as BackupFile, and syncs the directory.
+func FinishBackup(dir string, info BackupInfo) error {
+	for _, name := range append([]string{Store}, backupFiles...) {
+		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
+			info.Files = append(info.Files, name)
+		}
+	}
+	text, err := json.Marshal(info)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(dir, BackupFile), append(text, '\n'), 0o600)
+}
+
+// CheckBackup returns the description of the backup in a directory. It fails if a file is missing or the shared records are
+// damaged. VerifyStore checks the rest.
+func CheckBackup(dir string) (info BackupInfo, err error) {
+	text, err := os.ReadFile(filepath.Join(dir, BackupFile))
+	if err == nil {
+		err = json.Unmarshal(text, &info)
+	}
+	if err != nil {
+		return info, fmt.Errorf("%s was not written by store backup: %w", dir, err)
+	}
+	for _, name := range info.Files {
+		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
+			return info, fmt.Errorf("the backup is incomplete; copy it again, or use another one: %w", err)
+		}
+	}
+	_, err = shared.Open(filepath.Join(dir, Shared))
+	return info, err
 }
 
 // CopyFile copies a file, if it exists, and waits until it is on disk.
@@ -59,20 +97,36 @@ func VerifyStore(ctx context.Context, dir string, f func(*pebblestore.Store) err
 	return x, errors.Join(err, d.Close())
 }
 
-// Restore replaces the store in the data directory data by the backup in from, and reports the result to out. An existing
-// store is an error unless replace is set; it is then kept beside the new one. No broker may use data meanwhile. prepare
-// is called for the restored store before it replaces the old one, and deletes its outdated records about other nodes.
-func Restore(ctx context.Context, data, from string, replace bool, out io.Writer,
-	prepare func(d store.Store, made time.Time) (deleted int, err error)) error {
-	var info BackupInfo
-	text, err := os.ReadFile(filepath.Join(from, BackupFile))
-	if err == nil {
-		err = json.Unmarshal(text, &info)
+// Adjustments change the data of a backup before it replaces the present data.
+type Adjustments struct {
+	// Store deletes the outdated records about other nodes.
+	Store func(d store.Store, made time.Time) (deleted int, err error)
+	// Records is broker.Restorer.Restore.
+	Records func(present, backup *shared.Replica) (notes []string, err error)
+}
+
+// stageRecords copies the shared records of a backup to a new file, and adjusts them there.
+func stageRecords(data, from, staged string, adjust Adjustments) (notes []string, err error) {
+	if err := CopyFile(filepath.Join(from, Shared), staged); err != nil {
+		return nil, err
 	}
+	backup, err := shared.Open(staged)
 	if err != nil {
-		return fmt.Errorf("%s was not written by store backup: %w", from, err)
+		return nil, err
 	}
-	if _, err := shared.Open(filepath.Join(from, Shared)); err != nil {
+	defer backup.Close()
+	present, err := shared.Open(filepath.Join(data, Shared))
+	if err != nil { // which may be the reason for the restore
+		present = shared.New()
+	}
+	return adjust.Records(present, backup)
+}
+
+// Restore replaces the store in the data directory data by the backup in from, and reports the result to out. An existing
+// store is an error unless replace is set; it is then kept beside the new one. No broker may use data meanwhile.
+func Restore(ctx context.Context, data, from string, replace bool, out io.Writer, adjust Adjustments) (err error) {
+	info, err := CheckBackup(from)
+	if err != nil {
 		return err
 	}
 	if err := os.MkdirAll(data, 0o750); err != nil {
@@ -87,20 +141,26 @@ func Restore(ctx context.Context, data, from string, replace bool, out io.Writer
 	if _, err := os.Stat(final); err == nil && !replace {
 		return fmt.Errorf("%s already exists; use --replace to replace it and keep the old one next to it", final)
 	}
-	fresh := filepath.Join(data, "restoring")
-	if err := os.RemoveAll(fresh); err != nil { // left by a restore that was killed
+	fresh, records := filepath.Join(data, "restoring"), filepath.Join(data, "restoring.db")
+	discard := func() error { return errors.Join(os.RemoveAll(fresh), os.RemoveAll(records)) }
+	if err := discard(); err != nil { // left by a restore that was killed
+		return err
+	}
+	defer func() { err = errors.Join(err, discard()) }()
+	notes, err := stageRecords(data, from, records, adjust)
+	if err != nil {
 		return err
 	}
 	if err := CopyStore(filepath.Join(from, Store), fresh); err != nil {
-		return errors.Join(err, os.RemoveAll(fresh))
+		return err
 	}
 	deleted := 0
 	x, err := VerifyStore(ctx, fresh, func(d *pebblestore.Store) (err error) {
-		deleted, err = prepare(d, info.Made)
+		deleted, err = adjust.Store(d, info.Made)
 		return err
 	})
 	if err != nil {
-		return errors.Join(err, os.RemoveAll(fresh))
+		return err
 	}
 	aside := AsideSuffix()
 	replaced := []string{Store, Replicas, Cluster, Keys, Shared, conf.RuntimeFile}
@@ -115,13 +175,17 @@ func Restore(ctx context.Context, data, from string, replace bool, out io.Writer
 	if err := syncDir(data); err != nil {
 		return err
 	}
-	if err := os.Rename(fresh, final); err != nil {
-		return err
-	}
-	for _, name := range []string{Keys, Shared, SettingsApplied, conf.RuntimeFile} {
-		if err := CopyFile(filepath.Join(from, name), filepath.Join(data, name)); err != nil {
+	for _, name := range backupFiles { // before the store, which must not be served without its tenants
+		source := filepath.Join(from, name)
+		if name == Shared {
+			source = records
+		}
+		if err := CopyFile(source, filepath.Join(data, name)); err != nil {
 			return err
 		}
+	}
+	if err := os.Rename(fresh, final); err != nil {
+		return err
 	}
 	if err := syncDir(data); err != nil {
 		return err
@@ -129,6 +193,9 @@ func Restore(ctx context.Context, data, from string, replace bool, out io.Writer
 	fmt.Fprintf(out, "%s: %d sessions with %d messages, and %d retained messages, backed up from %s at %s\n", final, x.Sessions, x.Messages, x.Retained, info.Node, info.Made.Format(time.RFC3339))
 	if deleted > 0 {
 		fmt.Fprintf(out, "If this node is part of a cluster, it joins as a new member and fetches the retained messages from the other nodes (%d cluster records were reset).\n", deleted)
+	}
+	for _, note := range notes {
+		fmt.Fprintln(out, note)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/conf/atomicfile"
@@ -41,7 +42,9 @@ func TestRestore_SyncsDataDir(t *testing.T) {
 		}
 		return nil
 	}
-	must(Restore(t.Context(), data, backup, true, io.Discard, func(store.Store, time.Time) (int, error) { return 0, nil }))
+	must(Restore(t.Context(), data, backup, true, io.Discard, Adjustments{
+		Store:   func(store.Store, time.Time) (int, error) { return 0, nil },
+		Records: func(_, _ *shared.Replica) ([]string, error) { return nil, nil }}))
 	if want := [][]string{{}, {Store, Keys}}; !slices.EqualFunc(synced, want, slices.Equal) {
 		t.Errorf("synced %q, want %q", synced, want)
 	}
