@@ -14,7 +14,7 @@ type Gate struct {
 	spare   int           // slots that one lane leaves to the others, because its clients decide how long they hold theirs
 	waiting *atomic.Int64 // shared with parent
 	parent  *Gate         // see lane
-	// chains is the gate for verifying client certificates. It is separate, so that a handshake that is half done does not wait behind new ones.
+	// chains is the gate for all after the first ClientHello, such as verifying certificates. It is separate, so that a handshake that is half done does not wait behind new ones.
 	chains *Gate
 }
 

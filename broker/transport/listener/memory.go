@@ -21,9 +21,8 @@ type Memory interface {
 const (
 	// smallHandshake is the input, in bytes, that each handshake may have whatever others send.
 	smallHandshake = 8 << 10
-	// maxUngatedInput is the input from which client certificates are parsed in a slot of the Gate. They can take 75 times their size
-	// before checkChainSize sees them.
-	maxUngatedInput = 4 << 10
+	// largeInput is the input from which a handshake reads in the time slice of its listener.
+	largeInput = 4 << 10
 	// inputCopies is the memory that a handshake needs for each byte of input.
 	inputCopies = 5
 	// maxTLSInput limits the bytes that a client sends in a TLS handshake, and maxChain the memory of its certificates. About ten
@@ -67,7 +66,7 @@ func (e *handshake) receivedTLS(n int) error {
 
 // awaitTurn waits for the listener's time slice if so many bytes of input are unusually much. A guarded port does that in Read.
 func (e *handshake) awaitTurn(input int) error {
-	if input > maxUngatedInput && e.listener.guard == nil && !e.listener.turns.Wait(e.cancelled) {
+	if input > largeInput && e.listener.guard == nil && !e.listener.turns.Wait(e.cancelled) {
 		return errClosed
 	}
 	return nil

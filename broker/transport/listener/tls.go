@@ -80,7 +80,7 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	from.gate = e.gate()
 	from.received = func(n int) error {
 		err := e.receivedTLS(n)
-		if err == nil && e.hasHello && e.input > maxUngatedInput && s.config.ClientAuth != tls.NoClientCert && from.chains == nil {
+		if err == nil && e.hasHello && from.chains == nil { // certificates, a key of TLS 1.2, or a second ClientHello may follow
 			err = from.acquire(from.gate.forChains())
 		}
 		return err
@@ -161,6 +161,9 @@ const (
 	recordHandshake  = 22
 )
 
+// serverHello is the type of the message that begins the first flight of the server.
+const serverHello = 2
+
 // recordHeader is the length of a record's header in bytes: type 1, version 2, length 2.
 const recordHeader = 5
 
@@ -183,7 +186,7 @@ func (c *handshakeConn) Write(p []byte) (int, error) {
 	more := c.more.Load()
 	if !more && c.output == nil {
 		n, err := c.Conn.Write(p)
-		if err == nil && c.received != nil && p[0] == recordHandshake { // crypto/tls may have read the answer already
+		if err == nil && c.received != nil && (c.retried || p[0] == recordHandshake && p[recordHeader] == serverHello) { // crypto/tls may have read the answer already
 			err = c.received(0)
 		}
 		return n, err

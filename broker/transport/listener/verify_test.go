@@ -162,3 +162,21 @@ func TestIntermediates(t *testing.T) {
 		t.Error("want the two CAs below the root")
 	}
 }
+
+// With TLS 1.2, the key agreement follows the client's second flight.
+func TestTLS_SecondFlightNeedsASlot(t *testing.T) {
+	gate := newGate(1)
+	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.Gate, s.TLS.HandshakeTimeout = gate, time.Hour })
+	for range cap(gate.chains.slots) {
+		_, _ = gate.chains.acquire(time.Hour, nil)
+	}
+	var releasing sync.WaitGroup
+	releasing.Go(func() {
+		defer gate.chains.release()
+		until(t, func() bool { return gate.Waiting() == 1 })
+	})
+	config := x.ca.Client()
+	config.MaxVersion = tls.VersionTLS12
+	x.admitted(config)
+	releasing.Wait()
+}
