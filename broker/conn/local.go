@@ -610,7 +610,7 @@ var errBehind = errors.New("conn: the message has many receivers, and earlier me
 const busyPause = 2 * time.Millisecond
 
 // PublishConfirmed is Publish for a caller that needs the guarantee of an acknowledgement. It waits while the node
-// has no lease or the store is busy, and refuses what a client would be refused. Unless it returns an error, it calls
+// has no lease or the store is busy, and for the turn of a tenant, and refuses what a client would be refused. Unless it returns an error, it calls
 // done with the result of the commit, perhaps before it returns. done must not block. The gate must be open.
 // It keeps m.Owner if that is set.
 func (t *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done func(error)) error {
@@ -633,8 +633,24 @@ func (t *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done fu
 	if !s.mayAcknowledge(m.QoS) {
 		err = s.Lease.Wait(ctx)
 	}
+	route := func() {
+		if err = s.Unstorable(m.QoS, func() bool { return false }, m, &batch); err != nil {
+			return
+		}
+		now := time.Now()
+		deliveries := s.Router.Publish(now, m, &batch)
+		traced.Routed(deliveries, &batch.Store)
+		if batch.Store.Empty() {
+			done(nil)
+		} else {
+			batch.Submit(s.Router, s.Store, done)
+		}
+		batch.Flush(now, s.Router)
+	}
 	if err == nil {
-		err = s.Unstorable(m.QoS, func() bool { return false }, m, &batch)
+		if ended := s.InTenantTurn(ctx, m.Mountpoint, route); ended != nil {
+			return ended
+		}
 	}
 	if err != nil {
 		t.mu.Lock()
@@ -642,15 +658,6 @@ func (t *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done fu
 		t.endpoint.noteUnstored(m, err)
 		return unstored(err)
 	}
-	now := time.Now()
-	deliveries := s.Router.Publish(now, m, &batch)
-	traced.Routed(deliveries, &batch.Store)
-	if batch.Store.Empty() {
-		done(nil)
-	} else {
-		batch.Submit(s.Router, s.Store, done)
-	}
-	batch.Flush(now, s.Router)
 	return nil
 }
 

@@ -2,6 +2,7 @@ package conn_test
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"runtime"
 	"slices"
@@ -356,6 +357,21 @@ func TestTenant_WideMessageOfAScript(t *testing.T) {
 			if err := script.Publish(time.Now(), &mqtt.Message{Mountpoint: "acme", Topic: c.topic, QoS: c.qos, Retain: c.retain}); (err != nil) != c.refused {
 				t.Errorf("%+v: got %v", c, err)
 			}
+		}
+	})
+}
+
+func TestTenant_ConfirmedMessageWaitsForCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes()})
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+		b.Tenants.Of("acme").Uncommitted.Store(tenancy.MaxCommitLoad)
+		for mountpoint, want := range map[string]error{"acme": context.DeadlineExceeded, "beta": nil} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			if err := conn.NewTrusted(b.Server, "bridge").PublishConfirmed(ctx, &mqtt.Message{Mountpoint: mountpoint, Topic: "t", QoS: 1}, func(error) {}); !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", mountpoint, err, want)
+			}
+			cancel()
 		}
 	})
 }

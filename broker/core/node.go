@@ -134,7 +134,7 @@ func (n *Node) Logs() []*spool.Log { return n.spools.Logs() }
 // m.Mountpoint and m.Publisher, and must not change m afterwards. Messages of one goroutine keep their order.
 // m.Owner, if set, is charged for it instead of the principal that all services share.
 //
-// It blocks only while the node has no lease or its store is busy. Unless it returns an error, it calls done once, in
+// It blocks while the node has no lease or its store is busy, and for the turn of a tenant. Unless it returns an error, it calls done once, in
 // any goroutine, with nil when a client would get its PUBACK. done must not block. The error is that of ctx,
 // ErrNotServing, or a *conn.Refusal. After one with the cause conn.Unavailable the caller may try again later.
 func (n *Node) Publish(ctx context.Context, m *mqtt.Message, done func(error)) error {
