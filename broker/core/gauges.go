@@ -279,7 +279,7 @@ func (b *Broker) Imbalance() string {
 
 // observeAlarms logs and counts alarms.
 func observeAlarms(l *alarm.List, log *slog.Logger, m *metric.Broker) {
-	l.Observe(alarm.Log(log))
+	l.Observe(alarmLog(log))
 	l.Observe(func(e alarm.Event) {
 		if e.Change == alarm.Raised {
 			m.AlarmsRaised.Inc(1)

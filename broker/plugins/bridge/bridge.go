@@ -3,6 +3,7 @@ package bridge
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -84,6 +85,11 @@ const (
 	maxShortConns = 3
 )
 
+// log returns the logger for lines about the bridge. They count for the quota of its tenant, whose remote broker can cause them at will.
+func (b *bridge) log() *slog.Logger {
+	return b.set.log.With("bridge", b.spec.Name, logs.Mountpoint(b.spec.mountpoint()))
+}
+
 // up records that the bridge is connected and has all its subscriptions.
 func (b *bridge) up(private bool) {
 	b.status.mu.Lock()
@@ -96,7 +102,7 @@ func (b *bridge) up(private bool) {
 	if lasts {
 		b.clearAlarm(notUp)
 	}
-	b.set.log.Info("bridge connected", "bridge", b.spec.Name, "remote", b.address().String(), "private", private)
+	b.log().Info("bridge connected", "remote", b.address().String(), "private", private)
 }
 
 // recovered clears the alarm about the connection, and the count of short connections.
@@ -139,7 +145,7 @@ func (b *bridge) report(message string, since time.Time, text string, err error)
 	b.status.err = err.Error()
 	b.status.mu.Unlock()
 	if changed {
-		b.set.log.Warn(message, "bridge", b.spec.Name, "remote", b.address().String(), "err", err)
+		b.log().Warn(message, "remote", b.address().String(), "err", err)
 	}
 	if time.Since(since) >= b.set.timing.Alarm {
 		b.setAlarm(notUp, "the broker at "+b.address().String()+" "+text+err.Error(),
@@ -218,6 +224,6 @@ func (b *bridge) logOnce(message, name, why string) {
 	b.status.lastDrop = why
 	b.status.mu.Unlock()
 	if changed {
-		b.set.log.Warn(message, "bridge", b.spec.Name, logs.Mountpoint(b.spec.mountpoint()), "topic", name, "reason", why)
+		b.log().Warn(message, "topic", name, "reason", why)
 	}
 }

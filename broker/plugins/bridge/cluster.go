@@ -147,7 +147,7 @@ func (r *runner) takeOver(ctx context.Context, before claim) {
 		r.mirror(down, "no node is active, and this one cannot take over: "+err.Error())
 		retry.Sleep(ctx, pollInterval)
 	} else if c := r.claim(); before.Node != "" && c.Node == r.node.Name() {
-		r.set.log.Warn("this node has taken over a bridge", "bridge", r.spec.Name, "node", c.Node, "from", before.Node)
+		r.log().Warn("this node has taken over a bridge", "node", c.Node, "from", before.Node)
 	}
 }
 
@@ -222,7 +222,7 @@ func (r *runner) handOver(ctx context.Context, active string) {
 	sources := newSources(r.spoolsOf(r.node), spool.ConsumerConfig{Mountpoint: r.spec.mountpoint(), MaxPause: pollInterval / 2, OnFailure: func(err error, first bool) {
 		if first {
 			r.history.errors.Add(1)
-			r.set.log.Warn("bridge cannot hand its messages over to the active node; they stay queued", "bridge", r.spec.Name, "active", active, "err", err)
+			r.log().Warn("bridge cannot hand its messages over to the active node; they stay queued", "active", active, "err", err)
 		}
 	}})
 	defer sources.close()

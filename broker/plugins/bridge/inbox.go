@@ -42,7 +42,7 @@ func newInbox(r *runner) *inbox {
 	s := r.node.Spool(r.service() + incomingSuffix)
 	c := s.NewConsumer(spool.ConsumerConfig{Mountpoint: r.spec.mountpoint(), MaxPause: time.Second, OnFailure: func(err error, first bool) {
 		if first {
-			r.set.log.Warn("bridge is waiting for the store", "bridge", r.spec.Name, "task", "publishing the incoming messages that are set aside", "err", err)
+			r.log().Warn("bridge is waiting for the store", "task", "publishing the incoming messages that are set aside", "err", err)
 		}
 	}})
 	return &inbox{r: r, spool: s, consumer: c, unread: map[topicKey]*unreadTopic{}, holds: holds{maxBytes: r.holdsBytes()}}

@@ -94,7 +94,7 @@ func (r *runner) importSession(ctx context.Context, key mqtt.SessionKey, subscri
 			return err
 		}
 		if subscriptions, messages := r.node.Session(key); n == 0 && len(subscriptions) == 0 && messages == 0 {
-			r.set.log.Info("bridge has moved the queue of its local session to its spool", "bridge", r.spec.Name, "messages", im.total)
+			r.log().Info("bridge has moved the queue of its local session to its spool", "messages", im.total)
 			return nil
 		}
 	}

@@ -156,7 +156,7 @@ func (b *bridge) handleIDAnswer(p *packet.Publish) bool {
 // setPeer stores the remote broker's ID.
 func (b *bridge) setPeer(brokerID string) {
 	if brokerID == b.set.brokerID && !b.isLoopback() {
-		b.set.log.Warn("the bridge connects back to this broker or its cluster: clients may receive messages twice", "bridge", b.spec.Name, "remote", b.address().String(),
+		b.log().Warn("the bridge connects back to this broker or its cluster: clients may receive messages twice", "remote", b.address().String(),
 			"remedy", "correct its address or remove the bridge")
 	}
 	b.peer.Store(&brokerID)

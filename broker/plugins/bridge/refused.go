@@ -95,7 +95,7 @@ func (b *bridge) noteSetAside(topic, why string) {
 	b.status.last.Record(fmt.Sprintf("a message with the topic %s is set aside and retried; %s", topic, why))
 	now := time.Now().Unix()
 	if last := b.loggedAside.Load(); now-last >= 60 && b.loggedAside.CompareAndSwap(last, now) {
-		b.set.log.Warn("bridge is setting messages aside, and retries them", "bridge", b.spec.Name, "topic", topic, "reason", why)
+		b.log().Warn("bridge is setting messages aside, and retries them", "topic", topic, "reason", why)
 	}
 }
 

@@ -64,7 +64,7 @@ func (r *runner) persist(ctx context.Context, what string, f func() error) bool 
 			return true
 		}
 		if !logged && ctx.Err() == nil {
-			r.set.log.Warn("bridge is waiting for the store", "bridge", r.spec.Name, "task", what, "err", err)
+			r.log().Warn("bridge is waiting for the store", "task", what, "err", err)
 		}
 		retry.Sleep(ctx, time.Second)
 	}
@@ -81,7 +81,7 @@ func (r *runner) lead(ctx context.Context) {
 	r.moveTo(0)
 	if err := r.queueRetained(ctx); err != nil && ctx.Err() == nil {
 		// The backlog must be sent all the same: that may be what frees the disk.
-		r.set.log.Warn("bridge could not queue the existing retained messages, and tries again at its next start", "bridge", r.spec.Name, "err", err)
+		r.log().Warn("bridge could not queue the existing retained messages, and tries again at its next start", "err", err)
 	}
 	out := newOutbox(r.bridge, r.node, r.spoolsOf(r.node))
 	if !r.persist(ctx, "reading its state", out.load) || !r.persist(ctx, "reading its state", r.loadAddress) {
