@@ -20,7 +20,7 @@ import (
 // [HookProvider], [DefaultEnabled], [DefaultPrioritized], [VerneMQOptional], [RuleGranter], [SettingHasher], [Registrar],
 // [CommandProvider], [SubcommandProvider], [MetricProvider],
 // [AlarmProvider], [RouteProvider], [AddressProvider], [Exporter], [Checker], [Warner], [ChangeWarner],
-// [Examiner], [DisabledExaminer], [StatusReporter] and [Restorer].
+// [Examiner], [DisabledExaminer], [StatusReporter] and [RestoreChecker].
 //
 // A plugin with hooks takes part in decisions about clients, so the operator controls it: it runs while
 // plugins.NAME is on, and plugins.NAME.priority is its position in the chain. It stops after the last client
@@ -187,11 +187,11 @@ type DisabledExaminer interface {
 	ExamineDisabled(cfg *conf.Result) []diagnose.Finding
 }
 
-// Restorer is a plugin whose shared records must fit the configuration, which lunemq restore does not set back.
-type Restorer interface {
-	// Restore may change the records of the backup before they replace the present ones, which are empty if they are missing or
-	// damaged. It returns lines for the operator. An error cancels the restore. The plugin does not run.
-	Restore(ctx context.Context, cfg *conf.Result, present, backup *shared.Replica) (notes []string, err error)
+// RestoreChecker is a plugin whose shared records must fit the configuration, which lunemq restore does not set back.
+type RestoreChecker interface {
+	// CheckRestore returns warnings, or an error that cancels the restore. cfg has the saved settings of the backup. The present
+	// records are empty if they are missing or damaged. It must change nothing, and the plugin does not run.
+	CheckRestore(cfg *conf.Result, present, backup *shared.Replica) (warnings []string, err error)
 }
 
 // StatusReporter is a plugin that may know why no client can connect. The broker logs that at its start, and

@@ -203,16 +203,13 @@ func (p *Program) Examine(ctx context.Context, cfg *conf.Result) []diagnose.Find
 	return slices.Concat(found...)
 }
 
-// RestoreRecords calls Restorer.Restore for the plugins that a configuration enables, and stops at the first error.
-func (p *Program) RestoreRecords(ctx context.Context, cfg *conf.Result, present, backup *shared.Replica) (notes []string, err error) {
-	for _, x := range enabled[Restorer](p, cfg) {
-		more, err := x.Restore(ctx, cfg, present, backup)
-		if err != nil {
-			return nil, err
-		}
-		notes = append(notes, more...)
+// CheckRestore calls RestoreChecker.CheckRestore for the plugins that a configuration enables.
+func (p *Program) CheckRestore(cfg *conf.Result, present, backup *shared.Replica) (warnings []string, err error) {
+	for _, x := range enabled[RestoreChecker](p, cfg) {
+		more, refusal := x.CheckRestore(cfg, present, backup)
+		warnings, err = append(warnings, more...), errors.Join(err, refusal)
 	}
-	return notes, nil
+	return warnings, err
 }
 
 // status returns the first status that a plugin reports, or "".

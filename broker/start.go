@@ -263,7 +263,7 @@ func (b *Broker) openAdmin(cfg *core.Config) (addresses []string, err error) {
 	}
 	disk, _ := b.disk.(*pebblestore.Store)
 	stored := &storage.Admin{Disk: disk, Shared: b.records.Replica, DataDir: cfg.DataDir, Node: b.core.NodeName(), Version: b.program.Version,
-		FailedOver: b.core.Failovers.Stores}
+		FailedOver: b.core.Failovers.Stores, Tenants: b.core.Tenants, Pressure: b.core.Pressure}
 	commands := slices.Concat(b.settings.WithPersistFlag(b.core.Commands()), b.PluginCommands(), stored.Commands(), b.log.Commands(),
 		debug.Commands(b.program.FullVersion(), b.log.Recent), b.records.Commands(), b.settings.Commands(), r.HelpCommands())
 	commands = append(commands, b.admin.Audit.Command(), adminserver.LedgerCommand(b.core), adminserver.ExporterCommand(b.plugins.exporterTargets))

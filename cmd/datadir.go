@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/lunemq/lunemq/broker"
@@ -48,6 +49,16 @@ func renewMember(data string) error {
 	return copyOwner(data, dir, dir)
 }
 
+// loadRestored returns the configuration that applies after a restore, which replaces the saved settings in the data directory.
+func (p process) loadRestored(o options, data string) (*conf.Result, error) {
+	return p.program.Load(conf.Sources{File: o.file, Env: p.env, Set: o.set, ReadFile: func(path string) ([]byte, error) {
+		if path == filepath.Join(data, conf.RuntimeFile) {
+			path = filepath.Join(p.args[0], conf.RuntimeFile)
+		}
+		return os.ReadFile(path)
+	}})
+}
+
 // restore implements lunemq restore.
 func restore(ctx context.Context, p process, o options) int {
 	res, err := p.load(o)
@@ -58,10 +69,14 @@ func restore(ctx context.Context, p process, o options) int {
 		data := broker.Core(res).DataDir
 		status := progress.Start(p.stderr, "restore")
 		status.Set("copying and verifying the backup")
-		err = datadir.Restore(ctx, data, p.args[0], o.replace, status.Writer(p.stdout), datadir.Adjustments{
-			Store: cluster.PrepareRestore,
-			Records: func(present, backup *shared.Replica) ([]string, error) {
-				return p.program.RestoreRecords(ctx, res, present, backup)
+		err = datadir.Restore(ctx, data, p.args[0], o.replace, status.Writer(p.stdout), datadir.RestoreHooks{
+			Prepare: cluster.PrepareRestore,
+			Check: func(present, backup *shared.Replica) ([]string, error) {
+				after, err := p.loadRestored(o, data)
+				if err != nil {
+					return nil, err
+				}
+				return p.program.CheckRestore(after, present, backup)
 			}})
 		status.Stop()
 		// A failed restore may have created the lock file.

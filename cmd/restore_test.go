@@ -72,32 +72,36 @@ func TestRestore_KeepsTenantsIsolated(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	restore := func(want int, text, data string) {
+	restore := func(want int, text string, set ...string) {
 		t.Helper()
-		if out, got := e2etest.Command("restore", backup, "--replace", "--conf", file, "--set", data); got != want || !strings.Contains(out, text) {
+		args := []string{"restore", backup, "--replace", "--conf", file}
+		for _, setting := range set {
+			args = append(args, "--set", setting)
+		}
+		if out, got := e2etest.Command(args...); got != want || !strings.Contains(out, text) {
 			t.Errorf("got %d %s, want %d %q", got, out, want, text)
 		}
 	}
 	r := e2etest.Serve(t, file, data)
-	r.Says("tenant add mountpoint=old max_connections=11", "Done")
 	r.Says("store backup "+backup, "Done")
-	r.Says("tenant set mountpoint=old max_connections=22", "Done")
-	r.Says("tenant add mountpoint=acme max_connections=33", "Done")
-	r.Says("tenant add mountpoint=gone", "Done")
-	r.Says("tenant delete mountpoint=gone", "Done")
+	r.Says("tenant add mountpoint=acme", "Done")
+	r.Says("set tenant.mountpoints=acme --persist", "Done") // which the restore undoes
+	r.Says("doctor", "add acme to tenant.mountpoints")
 	r.End(0)
 
-	restore(0, "acme is no tenant in this backup, so listener.tcp.acme admits all", "data_dir="+filepath.Join(dir, "new"))
-	restore(0, "The tenant acme is newer than the backup", data)
-	r = e2etest.Serve(t, file, data)
-	r.Says("tenant show mountpoint=old", "| 11 ")
-	r.Says("tenant show mountpoint=acme", "| 33 ")
-	r.Says("tenant show --deleted", "| gone ")
+	const pin = "tenant.mountpoints=acme"
+	restore(0, "warning: acme is no tenant in this backup", "data_dir="+filepath.Join(dir, "new"))
+	restore(1, "listener.tcp.acme would admit all login sources: add it to tenant.mountpoints", data)
+	restore(0, "0 sessions", data, pin)
+	r = e2etest.Serve(t, file, data, pin)
+	r.Says("doctor", "acme is isolated, but has no limits")
+	r.Says("tenant add mountpoint=acme", "Done")
+	r.Says("tenant delete mountpoint=acme --release --yes", "keeps the mountpoint")
 
 	if err := os.Remove(filepath.Join(backup, "shared.db")); err != nil {
 		t.Fatal(err)
 	}
 	r.Says("store verify "+backup, "the backup is incomplete")
 	r.End(0)
-	restore(1, "the backup is incomplete", data)
+	restore(1, "the backup is incomplete", data, pin)
 }

@@ -47,7 +47,7 @@ func Load(disk shared.FS, dir string) (*shared.Replica, error) {
 	r, err := shared.OpenFS(disk, filepath.Join(dir, datadir.Shared))
 	if errors.Is(err, shared.ErrDamaged) {
 		return nil, fmt.Errorf("%w: in a cluster, move it away, and the node fetches the records from the others; "+
-			"otherwise replace it by the file of that name in a backup", err)
+			"otherwise replace it by the file of that name in a backup, and list newer tenants in tenant.mountpoints", err)
 	} else if err != nil {
 		return nil, fmt.Errorf("cannot read the shared records: %w", err)
 	}

@@ -10,10 +10,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/datadir"
@@ -30,6 +33,9 @@ type Admin struct {
 	Node, Version string // recorded in backups
 	// FailedOver returns the stores of the nodes that have failed over to this machine, by name. It may be nil.
 	FailedOver func() map[string]store.Store
+	// Tenants and Pressure may be nil.
+	Tenants  *tenancy.Accounts
+	Pressure *pressure.Watch
 
 	verifying sync.Mutex // guards the directory that store verify uses
 }
@@ -90,7 +96,14 @@ func (a *Admin) backup(_ context.Context, d *pebblestore.Store, c *admin.Call) (
 		return nil, fmt.Errorf("cannot create the backup directory: %w", err)
 	}
 	defer c.ReportEvery(time.Second, func() string { return fmt.Sprintf("%d MB written", sizeOf(dir)>>20) })()
-	text, err := a.backupFailedOver(dir)
+	var text string
+	if a.sparesDisk(dir) {
+		x, _ := d.Stats() // Backup reports a store that has failed
+		err = a.hasRoom(x.DiskBytes)
+	}
+	if err == nil {
+		text, err = a.backupFailedOver(dir)
+	}
 	if err == nil {
 		err = a.write(dir, a.Node, d)
 	}
@@ -130,6 +143,10 @@ func (a *Admin) backupFailedOver(dir string) (text string, err error) {
 // write fills the directory of a node's backup.
 func (a *Admin) write(dir, node string, d backupSource) error {
 	err := d.Backup(filepath.Join(dir, datadir.Store))
+	// Hard links take their space when the store replaces the files, and a tenant can cause that after it has filled the disk.
+	if err == nil && a.sparesDisk(dir) && a.mayHaveLinks(dir) {
+		err = datadir.UnlinkStore(filepath.Join(dir, datadir.Store), a.hasRoom)
+	}
 	if err == nil {
 		err = a.Shared.Backup(filepath.Join(dir, datadir.Shared))
 	}
@@ -145,6 +162,29 @@ func (a *Admin) write(dir, node string, d backupSource) error {
 		err = atomicfile.SyncDir(filepath.Dir(dir))
 	}
 	return err
+}
+
+// sparesDisk reports whether a backup in a directory competes with tenants for space.
+func (a *Admin) sparesDisk(dir string) bool {
+	return len(a.Tenants.All()) > 0 && a.Pressure != nil && pressure.SameDisk(a.DataDir, dir)
+}
+
+// mayHaveLinks reports whether a directory can have hard links to the files of data_dir. Another mount of the same disk cannot.
+func (a *Admin) mayHaveLinks(dir string) bool {
+	link := filepath.Join(dir, datadir.LockFile)
+	return os.Link(filepath.Join(a.DataDir, datadir.LockFile), link) == nil && os.Remove(link) == nil
+}
+
+// smallBackup is the divisor of min_free_disk for a backup that is written however little is free.
+const smallBackup = 16
+
+// hasRoom returns an error if so many more bytes would take the space that tenants leave to each other.
+func (a *Admin) hasRoom(bytes int64) error {
+	if room := a.Pressure.SpareDisk(); bytes > max(room, a.Pressure.MinDisk()/smallBackup) {
+		return fmt.Errorf("the backup needs %d MB more, and the disk of data_dir can spare %d MB: write it to another file system, "+
+			"or limit the tenants with max_queued_bytes", bytes>>20, max(0, room)>>20)
+	}
+	return nil
 }
 
 // sizeOf returns the bytes in the files below dir, as far as they can be read.
@@ -172,8 +212,8 @@ func (a *Admin) verify(ctx context.Context, d *pebblestore.Store, c *admin.Call)
 	case 0:
 		err = d.Backup(copied)
 	case 1:
-		if _, err = datadir.CheckBackup(c.Words[0]); err == nil {
-			err = datadir.CopyStore(filepath.Join(c.Words[0], datadir.Store), copied)
+		if _, _, err = datadir.OpenBackup(c.Words[0]); err == nil {
+			err = datadir.LinkStore(filepath.Join(c.Words[0], datadir.Store), copied)
 		}
 	default:
 		err = fmt.Errorf("%w: store verify takes one directory", admin.ErrUsage)
@@ -186,6 +226,10 @@ func (a *Admin) verify(ctx context.Context, d *pebblestore.Store, c *admin.Call)
 		c.Progress(fmt.Sprintf("reading %d MB", sizeOf(copied)>>20))
 	}
 	x, err := datadir.VerifyStore(ctx, copied, nil)
+	if errors.Is(err, pebblestore.ErrDamaged) && len(c.Words) == 1 {
+		fault, _, _ := strings.Cut(err.Error(), "; ") // the remedy is for a running store
+		err = fmt.Errorf("the backup in %s is damaged; copy it again, or take a new one (%s)", c.Words[0], strings.ReplaceAll(fault, copied, "the backup"))
+	}
 	return admin.Table{Columns: []string{"sessions", "subscriptions", "messages", "retained"},
 		Rows: [][]any{{x.Sessions, x.Subscriptions, x.Messages, x.Retained}}}, err
 }

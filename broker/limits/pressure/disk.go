@@ -172,6 +172,12 @@ func (w *Watch) ShortDisk() (free, minFree int64) {
 	return w.space.left() - w.MinDisk() + zone, zone
 }
 
+// SpareDisk samples the disk, and returns the bytes that can be written before space is short, as by ShortDisk. It may be negative.
+func (w *Watch) SpareDisk() int64 {
+	w.sampleDisk()
+	return w.space.left() - w.MinDisk() - w.zone()
+}
+
 // zone returns the bytes above min_free_disk in which space is scarce. Each store of a machine needs room for its compactions there.
 func (w *Watch) zone() int64 {
 	if w.clustered.Load() {

@@ -90,6 +90,12 @@ func statusBytes(fields ...string) (n int64) {
 	return n
 }
 
+// SameDisk reports whether two paths are known to be on the same file system.
+func SameDisk(a, b string) bool {
+	var x, y syscall.Stat_t
+	return syscall.Stat(a, &x) == nil && syscall.Stat(b, &y) == nil && x.Dev == y.Dev
+}
+
 // diskSpace returns the free bytes for this process and the size of dir's file system.
 func diskSpace(dir string) (free, size int64, err error) {
 	var s syscall.Statfs_t

@@ -13,6 +13,9 @@ func machineMemory() int64 { return 0 }
 // resident is not known on this system.
 func resident() int64 { return 0 }
 
+// SameDisk is not known on this system.
+func SameDisk(_, _ string) bool { return false }
+
 // diskSpace is not known on this system.
 func diskSpace(string) (free, size int64, err error) {
 	return 0, 0, errors.New("pressure: free disk space cannot be determined on this system")

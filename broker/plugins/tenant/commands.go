@@ -122,6 +122,8 @@ func (cmds commands) delete(ctx context.Context, c *admin.Call) (admin.Result, e
 			return errUnknown(mountpoint)
 		case !release:
 			tx.Put(deletedPrefix+mountpoint, encode(tenancy.NoLimits()))
+		case pinned(cmds.host.ActiveConfig(), mountpoint):
+			return fmt.Errorf("%s keeps the mountpoint %q isolated; remove it there on all nodes first", pinKey, mountpoint)
 		case len(left) > 0 && !c.Bool("yes", false):
 			return fmt.Errorf("these would use the mountpoint %q without the isolation of a tenant: %s; remove them first, or use --yes",
 				mountpoint, strings.Join(left, ", "))

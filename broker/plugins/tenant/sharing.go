@@ -140,6 +140,10 @@ func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.F
 		warn := func(text, remedy string) {
 			list = append(list, diagnose.Finding{Check: "tenants", What: "listener." + l.Listener, State: diagnose.Warning, Text: text, Remedy: remedy})
 		}
+		if host != nil && !pinnedForGood(cfg, l.Mountpoint) {
+			warn("only data_dir records that "+l.Mountpoint+" is a tenant: with an empty one or an older backup, the listener would admit all login sources",
+				"add "+l.Mountpoint+" to "+pinKey+" in the configuration file, and do not change that setting with set")
+		}
 		if text := sharing(l); text != "" {
 			warn(text, sharingRemedy)
 		}
@@ -150,7 +154,7 @@ func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.F
 			warn(setting+" admits anybody to the tenant "+l.Mountpoint, anonymousRemedy)
 		}
 	}
-	return append(list, examineMemory(host)...)
+	return slices.Concat(list, examinePinned(host, cfg), examineMemory(host))
 }
 
 // examineMemory reports a memory_limit that leaves no room for the minimum amounts that every tenant gets. host may be nil.

@@ -232,7 +232,7 @@ func TestTenant_ListenerAdmitsBoundSources(t *testing.T) {
 			o := rewriting(byPassword{}, append(brokertest.Passwords(t, "bob:pw-bob"), "listener.tcp.default.mountpoint="+x.mountpoint)...)
 			o.Set = append(o.Set, strings.Fields(x.set)...)
 			tenants := tenant.Plugin()
-			o.Plugins = append(o.Plugins, tenants)
+			o.Plugins, o.Set = append(o.Plugins, tenants), append(o.Set, "tenant.mountpoints="+x.tenant)
 			r := start(t, o, "tenant add mountpoint="+x.tenant, "user add username=ann password=pw-ann mountpoint="+x.mountpoint)
 			r.connack(login("ann"), ok)
 			r.connack(login("bob"), x.passwd)

@@ -47,23 +47,23 @@ func FinishBackup(dir string, info BackupInfo) error {
 	return atomicfile.Write(filepath.Join(dir, BackupFile), append(text, '\n'), 0o600)
 }
 
-// CheckBackup returns the description of the backup in a directory. It fails if a file is missing or the shared records are
-// damaged. VerifyStore checks the rest.
-func CheckBackup(dir string) (info BackupInfo, err error) {
+// OpenBackup returns the description and the shared records of the backup in a directory. It fails if a file is missing or the
+// records are damaged. VerifyStore checks the rest.
+func OpenBackup(dir string) (info BackupInfo, records *shared.Replica, err error) {
 	text, err := os.ReadFile(filepath.Join(dir, BackupFile))
 	if err == nil {
 		err = json.Unmarshal(text, &info)
 	}
 	if err != nil {
-		return info, fmt.Errorf("%s was not written by store backup: %w", dir, err)
+		return info, nil, fmt.Errorf("%s was not written by store backup: %w", dir, err)
 	}
 	for _, name := range info.Files {
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
-			return info, fmt.Errorf("the backup is incomplete; copy it again, or use another one: %w", err)
+			return info, nil, fmt.Errorf("the backup is incomplete; copy it again, or use another one: %w", err)
 		}
 	}
-	_, err = shared.Open(filepath.Join(dir, Shared))
-	return info, err
+	records, err = shared.Open(filepath.Join(dir, Shared))
+	return info, records, err
 }
 
 // CopyFile copies a file, if it exists, and waits until it is on disk.
@@ -86,7 +86,7 @@ func CopyFile(from, to string) error {
 // VerifyStore opens a store that is not in use, reads all of it, and calls f, if set, which may
 // change it.
 func VerifyStore(ctx context.Context, dir string, f func(*pebblestore.Store) error) (x pebblestore.Content, err error) {
-	d, err := pebblestore.Open(dir, pebblestore.Options{Sync: true, CacheBytes: 8 << 20})
+	d, err := pebblestore.Open(dir, pebblestore.Options{Sync: true, CacheBytes: 8 << 20, NoCompactions: f == nil})
 	if err != nil {
 		return x, err
 	}
@@ -97,35 +97,18 @@ func VerifyStore(ctx context.Context, dir string, f func(*pebblestore.Store) err
 	return x, errors.Join(err, d.Close())
 }
 
-// Adjustments change the data of a backup before it replaces the present data.
-type Adjustments struct {
-	// Store deletes the outdated records about other nodes.
-	Store func(d store.Store, made time.Time) (deleted int, err error)
-	// Records is broker.Restorer.Restore.
-	Records func(present, backup *shared.Replica) (notes []string, err error)
-}
-
-// stageRecords copies the shared records of a backup to a new file, and adjusts them there.
-func stageRecords(data, from, staged string, adjust Adjustments) (notes []string, err error) {
-	if err := CopyFile(filepath.Join(from, Shared), staged); err != nil {
-		return nil, err
-	}
-	backup, err := shared.Open(staged)
-	if err != nil {
-		return nil, err
-	}
-	defer backup.Close()
-	present, err := shared.Open(filepath.Join(data, Shared))
-	if err != nil { // which may be the reason for the restore
-		present = shared.New()
-	}
-	return adjust.Records(present, backup)
+// RestoreHooks are called before a backup replaces the present data. Their errors cancel the restore.
+type RestoreHooks struct {
+	// Check is broker.RestoreChecker.CheckRestore.
+	Check func(present, backup *shared.Replica) (warnings []string, err error)
+	// Prepare deletes the outdated records about other nodes from the restored store.
+	Prepare func(d store.Store, made time.Time) (deleted int, err error)
 }
 
 // Restore replaces the store in the data directory data by the backup in from, and reports the result to out. An existing
 // store is an error unless replace is set; it is then kept beside the new one. No broker may use data meanwhile.
-func Restore(ctx context.Context, data, from string, replace bool, out io.Writer, adjust Adjustments) (err error) {
-	info, err := CheckBackup(from)
+func Restore(ctx context.Context, data, from string, replace bool, out io.Writer, hooks RestoreHooks) error {
+	info, records, err := OpenBackup(from)
 	if err != nil {
 		return err
 	}
@@ -141,26 +124,30 @@ func Restore(ctx context.Context, data, from string, replace bool, out io.Writer
 	if _, err := os.Stat(final); err == nil && !replace {
 		return fmt.Errorf("%s already exists; use --replace to replace it and keep the old one next to it", final)
 	}
-	fresh, records := filepath.Join(data, "restoring"), filepath.Join(data, "restoring.db")
-	discard := func() error { return errors.Join(os.RemoveAll(fresh), os.RemoveAll(records)) }
-	if err := discard(); err != nil { // left by a restore that was killed
+	present, err := shared.Open(filepath.Join(data, Shared))
+	if errors.Is(err, shared.ErrDamaged) { // which may be the reason for the restore
+		present = shared.New()
+	} else if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, discard()) }()
-	notes, err := stageRecords(data, from, records, adjust)
+	warnings, err := hooks.Check(present, records)
 	if err != nil {
+		return err
+	}
+	fresh := filepath.Join(data, "restoring")
+	if err := os.RemoveAll(fresh); err != nil { // left by a restore that was killed
 		return err
 	}
 	if err := CopyStore(filepath.Join(from, Store), fresh); err != nil {
-		return err
+		return errors.Join(err, os.RemoveAll(fresh))
 	}
 	deleted := 0
 	x, err := VerifyStore(ctx, fresh, func(d *pebblestore.Store) (err error) {
-		deleted, err = adjust.Store(d, info.Made)
+		deleted, err = hooks.Prepare(d, info.Made)
 		return err
 	})
 	if err != nil {
-		return err
+		return errors.Join(err, os.RemoveAll(fresh))
 	}
 	aside := AsideSuffix()
 	replaced := []string{Store, Replicas, Cluster, Keys, Shared, conf.RuntimeFile}
@@ -176,11 +163,7 @@ func Restore(ctx context.Context, data, from string, replace bool, out io.Writer
 		return err
 	}
 	for _, name := range backupFiles { // before the store, which must not be served without its tenants
-		source := filepath.Join(from, name)
-		if name == Shared {
-			source = records
-		}
-		if err := CopyFile(source, filepath.Join(data, name)); err != nil {
+		if err := CopyFile(filepath.Join(from, name), filepath.Join(data, name)); err != nil {
 			return err
 		}
 	}
@@ -194,14 +177,64 @@ func Restore(ctx context.Context, data, from string, replace bool, out io.Writer
 	if deleted > 0 {
 		fmt.Fprintf(out, "If this node is part of a cluster, it joins as a new member and fetches the retained messages from the other nodes (%d cluster records were reset).\n", deleted)
 	}
-	for _, note := range notes {
-		fmt.Fprintln(out, note)
+	for _, text := range warnings {
+		fmt.Fprintln(out, "warning:", text)
 	}
 	return nil
 }
 
 // CopyStore copies the files of a store that is not open, and syncs the new directory.
-func CopyStore(from, to string) error {
+func CopyStore(from, to string) error { return cloneStore(from, to, CopyLarge) }
+
+// LinkStore is CopyStore, but makes symbolic links to the tables, which a store never changes. So it needs little space.
+func LinkStore(from, to string) error {
+	from, err := filepath.Abs(from)
+	if err != nil {
+		return err
+	}
+	return cloneStore(from, to, func(from, to string) error {
+		if isTable(from) {
+			return os.Symlink(from, to)
+		}
+		return CopyLarge(from, to)
+	})
+}
+
+func isTable(path string) bool { return filepath.Ext(path) == ".sst" }
+
+// UnlinkStore replaces the tables of a store that is not open by copies, so that it shares no space with another one through hard links.
+// Before each it calls mayCopy with the bytes that are still to be copied, and returns its error.
+func UnlinkStore(dir string, mayCopy func(left int64) error) error {
+	list, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	sizes, left := map[string]int64{}, int64(0)
+	for _, f := range list {
+		info, err := f.Info()
+		if err != nil {
+			return err
+		}
+		if isTable(f.Name()) {
+			sizes[filepath.Join(dir, f.Name())], left = info.Size(), left+info.Size()
+		}
+	}
+	for path, size := range sizes {
+		if err = mayCopy(left); err == nil {
+			err = CopyLarge(path, path+".copy")
+		}
+		if err == nil {
+			err = os.Rename(path+".copy", path)
+		}
+		if err != nil {
+			return err
+		}
+		left -= size
+	}
+	return syncDir(dir)
+}
+
+func cloneStore(from, to string, clone func(from, to string) error) error {
 	list, err := os.ReadDir(from)
 	if err != nil {
 		return fmt.Errorf("the backup has no store: %w", err)
@@ -210,7 +243,7 @@ func CopyStore(from, to string) error {
 		return err
 	}
 	for _, f := range list {
-		if err := CopyLarge(filepath.Join(from, f.Name()), filepath.Join(to, f.Name())); err != nil {
+		if err := clone(filepath.Join(from, f.Name()), filepath.Join(to, f.Name())); err != nil {
 			return err
 		}
 	}

@@ -42,9 +42,9 @@ func TestRestore_SyncsDataDir(t *testing.T) {
 		}
 		return nil
 	}
-	must(Restore(t.Context(), data, backup, true, io.Discard, Adjustments{
-		Store:   func(store.Store, time.Time) (int, error) { return 0, nil },
-		Records: func(_, _ *shared.Replica) ([]string, error) { return nil, nil }}))
+	must(Restore(t.Context(), data, backup, true, io.Discard, RestoreHooks{
+		Prepare: func(store.Store, time.Time) (int, error) { return 0, nil },
+		Check:   func(_, _ *shared.Replica) ([]string, error) { return nil, nil }}))
 	if want := [][]string{{}, {Store, Keys}}; !slices.EqualFunc(synced, want, slices.Equal) {
 		t.Errorf("synced %q, want %q", synced, want)
 	}

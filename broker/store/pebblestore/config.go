@@ -49,6 +49,8 @@ type Options struct {
 	SpaceTimeout time.Duration
 	// Replica records damage in the store's directory, so that Store.Damage reports it after a restart too.
 	Replica bool
+	// NoCompactions is for a store that is only read, and so must not need more space.
+	NoCompactions bool
 	// FS is the file system. Default Disk().
 	FS FS
 	// Now is the wall clock, for tests. Default time.Now.

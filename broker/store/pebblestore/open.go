@@ -201,7 +201,7 @@ func (s *Store) openDB(exists bool) (db *pebble.DB, err error) {
 		L0CompactionThreshold:       newTables, L0CompactionFileThreshold: 4 * newTables,
 		L0StopWritesThreshold: 4 * newTables, LBaseMaxBytes: levelBytes,
 		MaxOpenFiles: s.options.MaxOpenFiles, FormatMajorVersion: pebbleFormat,
-		ErrorIfNotExists: exists, ErrorIfExists: !exists,
+		ErrorIfNotExists: exists, ErrorIfExists: !exists, DisableAutomaticCompactions: s.options.NoCompactions,
 	}
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
