@@ -3,6 +3,7 @@ package cmd
 import (
 	"context"
 	"fmt"
+	"log"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -29,6 +30,7 @@ func Main(plugins ...broker.Plugin) {
 	case "lunemq-admin", "vmq-admin":
 		os.Exit(remote.Run(program.FullVersion(), args, os.Stdin, os.Stdout, os.Stderr))
 	}
+	log.SetOutput(&libraryLog{to: os.Stderr})
 	signal.Ignore(syscall.SIGPIPE) // a program that reads the log may have ended
 	reload := make(chan os.Signal, 1)
 	signal.Notify(reload, syscall.SIGHUP)

@@ -19,6 +19,7 @@ import (
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/conf/value"
+	"github.com/lunemq/lunemq/telemetry/logs"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
@@ -87,7 +88,8 @@ func (p *plugin) Reload(context.Context) error {
 		old := p.find(s.config.Name)
 		switch {
 		case old == nil:
-			s.status = &health.Status{Kind: "sink", Name: s.config.Name, Log: p.host.Log, Alarms: p.host.Alarms, Alarm: AlarmDown,
+			s.status = &health.Status{Kind: "sink", Name: s.config.Name, Alarms: p.host.Alarms, Alarm: AlarmDown,
+				Log:     p.host.Log.With(logs.Mountpoint(s.config.Mountpoint)),
 				Warning: "a sink cannot write; it keeps its messages and retries"}
 		case reflect.DeepEqual(old.config, s.config):
 			continue

@@ -22,6 +22,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/conf"
+	"github.com/lunemq/lunemq/telemetry/logs"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
@@ -83,7 +84,8 @@ func (p *plugin) Reload(context.Context) error {
 	}
 	var next []instance
 	for _, s := range list {
-		x := instance{s, cmp.Or(old[s.name].status, &health.Status{Kind: "source", Name: s.name, Log: host.Log, Alarms: host.Alarms, Alarm: AlarmDown,
+		x := instance{s, cmp.Or(old[s.name].status, &health.Status{Kind: "source", Name: s.name, Alarms: host.Alarms, Alarm: AlarmDown,
+			Log:     host.Log.With(logs.Mountpoint(s.settings.Mountpoint)),
 			Warning: "a source cannot consume; its records stay in Kafka, and it retries"})}
 		if !reflect.DeepEqual(old[s.name].source, s) {
 			host.Reserve(mqtt.SessionKey{Mountpoint: s.settings.Mountpoint, ClientID: s.clientID()})
