@@ -526,10 +526,15 @@ func (b *Broker) awaitStop(ctx context.Context, done <-chan error, limit time.Du
 	}
 }
 
-// busyTenant returns a tenant whose packets, messages or wills are being processed.
+// busyTenant returns a tenant whose packets, messages or wills are being processed, or whose service is slow to end.
 func (b *Broker) busyTenant() (mountpoint string, found bool) {
 	for mountpoint, a := range b.Tenants.All() {
 		if len(a.Processors) > 0 || a.WaitingWills.Load() > 0 || b.Router.IsRouting(mountpoint) {
+			return mountpoint, true
+		}
+	}
+	for _, mountpoint := range b.Services.ending() {
+		if b.Tenants.Of(mountpoint) != nil {
 			return mountpoint, true
 		}
 	}

@@ -187,6 +187,24 @@ func (s *Services) Stop(ctx context.Context, owner string, keepSpools bool) {
 	_ = awaitRuns(ctx, ending) // the node waits again before it closes its store
 }
 
+// ending returns the mountpoints of the spools of services that have been cancelled, but still run.
+func (s *Services) ending() (mountpoints []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.nodes {
+		for _, r := range n.runs {
+			select {
+			case <-r.done:
+			default:
+				if r.ctx.Err() != nil && len(r.service.Spools) > 0 {
+					mountpoints = append(mountpoints, r.service.Spools[0].Mountpoint)
+				}
+			}
+		}
+	}
+	return mountpoints
+}
+
 // applyLocked brings all nodes up to date.
 func (s *Services) applyLocked() error {
 	defer s.wake()

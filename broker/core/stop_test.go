@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net"
@@ -19,6 +20,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/memstore"
 	"github.com/lunemq/lunemq/broker/transport/engine"
@@ -199,6 +201,21 @@ func TestStop_TenantsWork(t *testing.T) {
 		stopsEarly(t, b)
 		watcher, _ = start().Connect(lasting)
 		watcher.Take()
+	})
+}
+
+// TestStop_TenantsService: neither can a server that the tenant runs for its sink or bridge.
+func TestStop_TenantsService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, stuck := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes()}), make(chan struct{})
+		defer close(stuck)
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+		if err := b.Services.Set("test", "sink", core.Service{Spools: []spool.Config{{Name: "sink", Mountpoint: "acme"}},
+			Run: func(context.Context, *core.Node) { <-stuck }}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		stopsEarly(t, b)
 	})
 }
 

@@ -45,7 +45,7 @@ type wire struct {
 	written   chan struct{} // out was written; capacity 1
 	lastWrite instant
 	lastPing  instant
-	closing   atomic.Bool // see hurry
+	closeBy   atomic.Pointer[time.Time] // see hurry
 }
 
 // Limits of a wire.
@@ -274,7 +274,7 @@ func (w *wire) flush() error {
 	if len(p) > 0 {
 		for part := range slices.Chunk(p, maxKeptBuffer) { // so that a slow network is no timeout
 			_ = w.nc.SetWriteDeadline(time.Now().Add(writeTimeout))
-			if w.closing.Load() {
+			if w.closeBy.Load() != nil {
 				w.hurry()
 			}
 			if _, err := w.nc.Write(part); err != nil {
@@ -293,10 +293,10 @@ func (w *wire) flush() error {
 	return nil
 }
 
-// hurry limits the time for writing the remaining output, before the connection is closed.
+// hurry leaves a second from its first call for writing the remaining output, before the connection is closed.
 func (w *wire) hurry() {
-	w.closing.Store(true)
-	_ = w.nc.SetWriteDeadline(time.Now().Add(time.Second))
+	w.closeBy.CompareAndSwap(nil, new(time.Now().Add(time.Second)))
+	_ = w.nc.SetWriteDeadline(*w.closeBy.Load())
 }
 
 // withoutSource removes the local port from an error. The port differs each time, and repeated

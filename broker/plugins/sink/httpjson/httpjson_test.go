@@ -106,3 +106,15 @@ func TestStatus(t *testing.T) {
 	status.Store(400)
 	x.Refuses(r, "400")
 }
+
+// TestSwitchingProtocols: the rest of such a connection is no body, and may never end.
+func TestSwitchingProtocols(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		c, _, _ := http.NewResponseController(w).Hijack()
+		defer c.Close()
+		_, _ = io.WriteString(c, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
+		_, _ = io.Copy(io.Discard, c)
+	}))
+	defer s.Close()
+	targettest.Open(t, Driver(), "url="+s.URL).Fails(targettest.Record("t", "x"), "101")
+}

@@ -114,6 +114,9 @@ func (x *Client) do(ctx context.Context, method string, to *url.URL, body []byte
 		return nil, x.config.Unreachable(err)
 	}
 	defer response.Body.Close()
+	if response.StatusCode == http.StatusSwitchingProtocols { // its body is the connection, which ctx does not end
+		return &Response{Status: response.StatusCode, Header: response.Header}, nil
+	}
 	text, _ := io.ReadAll(io.LimitReader(response.Body, maxBody)) // the status decides
 	return &Response{response.StatusCode, response.Header, text}, nil
 }
