@@ -82,7 +82,7 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 		if all[mountpoint] == nil {
 			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1), Loading: make(Semaphore, 2),
 				Redistributing: make(Semaphore, 1), HandingOver: make(Semaphore, 1), Ending: make(Semaphore, 1),
-				Reviewing: make(Semaphore, 1), Reauthorizing: make(Semaphore, 8),
+				Reviewing: make(Semaphore, 1), Reauthorizing: make(Semaphore, 8), Forwarding: make(Semaphore, 1),
 				Registering: make(Semaphore, 64), absentNodes: s.AbsentNodes, diskRest: s.DiskRest, work: workMeter{accounts: s}}
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
@@ -126,6 +126,8 @@ type Account struct {
 	Registering Semaphore
 	// Loading is held while a page of a queue is read from the store, which permits few such reads at a time.
 	Loading Semaphore
+	// Forwarding is held while many messages of a spool move to another node.
+	Forwarding Semaphore
 	// Redistributing is held while many messages of share groups are given to other members.
 	Redistributing Semaphore
 	// HandingOver is held while such messages wait while the tenant is FarBehind. Stalled is set if that has lasted too long.

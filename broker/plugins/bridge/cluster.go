@@ -227,13 +227,20 @@ func (r *runner) handOver(ctx context.Context, active string) {
 	}})
 	defer sources.close()
 	forward := func(src *source) error {
-		ctx, cancel := context.WithTimeout(ctx, 6*callTimeout)
+		asking, cancel := context.WithTimeout(ctx, 6*callTimeout)
 		defer cancel()
 		// Two nodes that disagree about the claim must not pass messages back and forth.
-		if _, err := r.node.Call(ctx, active, r.service(), []byte{activeRequest}); err != nil {
+		if _, err := r.node.Call(asking, active, r.service(), []byte{activeRequest}); err != nil {
 			return err
 		}
-		return r.node.Forward(ctx, src.Spool(), active, r.service())
+		done, err := r.awaitForward(ctx, src.Spool())
+		if err != nil {
+			return err
+		}
+		defer done()
+		sending, cancel := context.WithTimeout(ctx, 6*callTimeout)
+		defer cancel()
+		return r.node.Forward(sending, src.Spool(), active, r.service())
 	}
 	for ctx.Err() == nil {
 		for _, src := range sources.list {

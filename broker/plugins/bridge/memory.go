@@ -3,9 +3,11 @@ package bridge
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/spool"
 )
 
 const (
@@ -154,4 +156,28 @@ func (o *outbox) freeBytes() int {
 		free += o.items[0].Message.Size()
 	}
 	return free
+}
+
+// A call of Node.Forward moves up to maxForward bytes. With less than smallForward, it does not wait for those of other bridges.
+const (
+	smallForward = 256 << 10
+	maxForward   = 2 << 20
+)
+
+// awaitForward waits until a tenant may move messages of a spool to another node, which stores them twice more. Unless it returns
+// the error of ctx, the caller must call done afterwards.
+func (b *bridge) awaitForward(ctx context.Context, from *spool.Spool) (done func(), err error) {
+	a, size, done := b.set.host.Tenants().Of(b.spec.mountpoint()), min(from.Stats().Bytes, maxForward), func() {}
+	if a != nil && size >= smallForward {
+		if !a.Forwarding.LockUnless(ctx.Done()) {
+			return nil, ctx.Err()
+		}
+		done = a.Forwarding.Unlock
+		if err := a.AwaitCommits(ctx); err != nil {
+			done()
+			return nil, err
+		}
+	}
+	a.Spend(time.Now(), 2*size)
+	return done, nil
 }
