@@ -7,6 +7,7 @@ import (
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/spool"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // Service is work that a plugin does for each node that runs on this machine, with the spools that it needs.
@@ -68,7 +69,8 @@ func (h *Host) Consume(config spool.Config, handle spool.Handler) error {
 	return h.SetService(config.Name, Service{Spools: []spool.Config{config}, Run: func(ctx context.Context, n *Node) {
 		c := n.Spool(config.Name).NewConsumer(spool.ConsumerConfig{Mountpoint: config.Mountpoint, OnFailure: func(err error, first bool) {
 			if first {
-				h.Log.Warn("the messages of a spool cannot be delivered; they are kept and retried", "spool", config.Name, "node", n.Name(), "err", err)
+				h.Log.Warn("the messages of a spool cannot be delivered; they are kept and retried", "spool", config.Name, logs.Mountpoint(config.Mountpoint),
+					"node", n.Name(), "err", err)
 			}
 		}})
 		for c.Wait(ctx) == nil {

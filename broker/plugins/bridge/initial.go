@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
@@ -42,8 +43,8 @@ func (r *runner) queueRetained(ctx context.Context) error {
 				continue
 			}
 			page, size = append(page, m), size+m.Size()
-			if len(page) == initialPage || size >= r.pageBytes() {
-				if err := errors.Join(ctx.Err(), initial.Append(page...)); err != nil {
+			if len(page) == initialPage || size >= min(r.pageBytes(), tenancy.MaxCommitLoad/2) {
+				if err := errors.Join(r.set.host.Tenants().Of(r.spec.mountpoint()).AwaitCommits(ctx), ctx.Err(), initial.Append(page...)); err != nil {
 					return err
 				}
 				page, size = nil, 0

@@ -355,9 +355,16 @@ func (w *wire) setReason(err error) {
 	}
 }
 
+// closeTimeout replaces the five seconds for which crypto/tls tries to send its last alert.
+const closeTimeout = 200 * time.Millisecond
+
 // disconnect sends DISCONNECT and closes the connection. No other goroutine may use it any more.
 func (w *wire) disconnect() {
-	defer func() { _ = w.nc.Close() }()
+	defer func() {
+		cut := time.AfterFunc(closeTimeout, func() { _ = w.nc.SetWriteDeadline(time.Now()) })
+		defer cut.Stop()
+		_ = w.nc.Close()
+	}()
 	if w.hasWill { // most brokers would discard it after a DISCONNECT
 		return
 	}

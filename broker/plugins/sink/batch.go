@@ -223,7 +223,11 @@ func (s *sink) reportWrite(x *item, began time.Time) {
 
 // write calls the target. With divide, it halves the rows of one message until they are small enough for the target.
 func (w *worker) write(ctx context.Context, rows []*target.Record, divide bool) error {
-	err := w.call(ctx, stopGrace, func(ctx context.Context) error { return w.target.Write(ctx, rows) })
+	grace := stopGrace
+	if w.sink.tenants.Of(w.sink.config.Mountpoint) != nil {
+		grace /= 2
+	}
+	err := w.call(ctx, grace, func(ctx context.Context) error { return w.target.Write(ctx, rows) })
 	if rejection, ok := errors.AsType[*target.Rejection](err); !ok || !rejection.Divisible || !divide || len(rows) == 1 {
 		return err
 	}

@@ -114,7 +114,7 @@ func (p *plugin) newSink(c *target.Config) (*sink, error) {
 	mapping, _ := c.Mapping() // driverFor has checked it
 	return &sink{config: c, driver: d, mapping: mapping, usesHook: c.UsesHook(), onSink: p.host.OnSink, births: p.births, spans: p.host.Spans(),
 		notes: p.host.MemoryPool("sparkplug_excerpts", 16), memory: p.host.MemoryPool("sink_rows", 16), requests: p.requests, expanding: p.expanding,
-		replay: p.host.MemoryPool("sink_replay", 16), latest: new(atomic.Pointer[spool.Entry])}, nil
+		replay: p.host.MemoryPool("sink_replay", 16), tenants: p.host.Tenants(), latest: new(atomic.Pointer[spool.Entry])}, nil
 }
 
 func (p *plugin) remove(s *sink) {

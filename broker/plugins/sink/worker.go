@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/internal/health"
 	"github.com/lunemq/lunemq/broker/plugins/sink/target"
@@ -26,6 +27,7 @@ const (
 	// idleCheck is the interval at which an idle sink calls Target.Connect.
 	idleCheck = 2 * time.Second
 	// stopGrace is how long a write may continue after the sink was told to stop. Interrupting it causes repeats.
+	// A tenant gets half of it, since a stop waits only briefly for tenants.
 	stopGrace = 2 * time.Second
 )
 
@@ -36,13 +38,14 @@ type sink struct {
 	mapping   *target.Mapping
 	usesHook  bool
 	onSink    func(context.Context, *hook.Sink) (hook.Verdict, *hook.SinkResult)
-	births    sparkplug.Births // may be nil
-	notes     *ledger.Pool     // the results of noteBirth until they are stored
-	memory    *ledger.Pool     // the rows of a batch
-	replay    *ledger.Pool     // see target.Replayer
-	requests  *fair.Gate       // see batch.writeInTurn
-	expanding *fair.Gate       // see expansion
-	spans     *span.Hub        // may be nil
+	births    sparkplug.Births  // may be nil
+	notes     *ledger.Pool      // the results of noteBirth until they are stored
+	memory    *ledger.Pool      // the rows of a batch
+	replay    *ledger.Pool      // see target.Replayer
+	requests  *fair.Gate        // see batch.writeInTurn
+	expanding *fair.Gate        // see expansion
+	spans     *span.Hub         // may be nil
+	tenants   *tenancy.Accounts // may be nil
 	status    *health.Status
 	latest    *atomic.Pointer[spool.Entry] // the end of the last batch, for sink test; like status it outlives the settings
 	// proven is set once the target has confirmed a message with these settings.
@@ -194,7 +197,13 @@ func (w *worker) trim(ctx context.Context, b *batch) (held *item) {
 	}
 	w.settle(b)
 	w.removal.Wait()
-	w.removal.Go(func() { w.backlog.Retry(ctx, w.backlog.Commit) })
+	rejects := slices.ContainsFunc(b.items, func(x item) bool { return x.reason != "" })
+	w.removal.Go(func() {
+		if rejects { // dead letters are written again
+			_ = w.sink.tenants.Of(w.sink.config.Mountpoint).AwaitCommits(ctx) // the commit is also due after the end of ctx
+		}
+		w.backlog.Retry(ctx, w.backlog.Commit)
+	})
 	return held
 }
 

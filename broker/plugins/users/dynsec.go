@@ -16,6 +16,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/jsonpath"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // The topics of Mosquitto's dynamic security protocol.
@@ -74,7 +75,7 @@ func (s service) Serve(ctx context.Context, c *hook.Client, payload []byte) {
 			}
 		}
 		if err := s.reply(c, responses); err != nil {
-			s.host.Load().Log.Warn("cannot send a dynamic security reply", "client_id", c.Key.ClientID, "err", err)
+			s.host.Load().Log.Warn("cannot send a dynamic security reply", "client_id", c.Key.ClientID, logs.Mountpoint(c.Key.Mountpoint), "err", err)
 		}
 	}
 	if _, spared := s.requesting.Load(c); spared {

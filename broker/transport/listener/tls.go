@@ -80,7 +80,7 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	from.gate = e.gate()
 	from.received = func(n int) error {
 		err := e.receivedTLS(n)
-		if err == nil && e.hasHello && from.chains == nil { // certificates, a key of TLS 1.2, or a second ClientHello may follow
+		if err == nil && e.hasHello { // certificates, a signature, a key of TLS 1.2, or a second ClientHello may follow
 			err = from.acquire(from.gate.forChains())
 		}
 		return err

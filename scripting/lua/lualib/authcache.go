@@ -110,7 +110,7 @@ func (b *binding) rule(L *lua.LState, what string, v lua.LValue, modifiers func(
 		case lua.LString("modifiers"):
 			modifiers(&r, v)
 		default:
-			b.Log.Warn("an ACL rule has an unknown key, which is ignored", "script", b.script, "key", clip(k.String()), "rule", what)
+			b.log().Warn("an ACL rule has an unknown key, which is ignored", "key", clip(k.String()), "rule", what)
 		}
 	})
 	if r.err != nil {
@@ -133,7 +133,7 @@ func (r *rule) pattern(b *binding, what string, v lua.LValue) {
 		err = topic.ValidateFilter(string(s), 1<<16)
 	}
 	if err != nil {
-		b.Log.Error("an ACL rule has an invalid pattern and allows nothing", "script", b.script, "rule", what, "pattern", clip(v.String()), "err", err)
+		b.log().Error("an ACL rule has an invalid pattern and allows nothing", "rule", what, "pattern", clip(v.String()), "err", err)
 		return
 	}
 	r.Pattern = strings.Clone(string(s))

@@ -94,7 +94,7 @@ func (b *binding) httpDo(L *lua.LState, what, method string) int {
 	defer cancel()
 	pool, release, err := b.http.Use(ctx, text(L, 1))
 	if err != nil && ctx.Err() != nil { // as for a call that has waited in the client's queue
-		b.Log.Warn("an HTTP request of the script failed", "script", b.script, "method", method, "err", b.state.ErrorText(err))
+		b.log().Warn("an HTTP request of the script failed", "method", method, "err", b.state.ErrorText(err))
 		L.Push(lua.LFalse)
 		return 1
 	}
@@ -109,7 +109,7 @@ func (b *binding) httpDo(L *lua.LState, what, method string) int {
 		if errors.As(err, &of) {
 			err = of.Err
 		}
-		b.Log.Warn("an HTTP request of the script failed", "script", b.script, "method", method, "host", r.URL.Host, "err", b.state.ErrorText(err))
+		b.log().Warn("an HTTP request of the script failed", "method", method, "host", r.URL.Host, "err", b.state.ErrorText(err))
 		L.Push(lua.LFalse)
 		return 1
 	}
@@ -214,7 +214,7 @@ func (b *binding) httpBody(L *lua.LState, what string, answer *http.Response) (l
 			return w.value(), true
 		}
 		if err != nil {
-			b.Log.Warn("the response to an HTTP request of the script was truncated", "script", b.script, "host", answer.Request.URL.Host, "err", b.state.ErrorText(err))
+			b.log().Warn("the response to an HTTP request of the script was truncated", "host", answer.Request.URL.Host, "err", b.state.ErrorText(err))
 			return nil, false
 		}
 	}

@@ -40,3 +40,8 @@ var logModule = Module{
 		}
 	},
 }
+
+// log returns the logger for the library's own lines about the present call. They count for the quota of its tenant.
+func (b *binding) log() *slog.Logger {
+	return b.Log.With("script", b.script, logs.Mountpoint(b.mountpoint()))
+}
