@@ -66,6 +66,9 @@ func (b *Broker) openNode(s *Services, name string, failedOver bool) error {
 	spools.DroppedTraced = func(m *mqtt.Message, spool, reason string) {
 		b.Server.Spans.Add(m, span.Span{Step: span.Drop, Target: spool, Failure: reason})
 	}
+	spools.AwaitCommits = func(ctx context.Context, mountpoint string) {
+		_ = b.Tenants.Of(mountpoint).AwaitCommits(ctx) // the last commit is also due after the end of ctx
+	}
 	n := &Node{broker: b, services: s, name: name, failedOver: failedOver, spools: spools, runs: map[string]*run{},
 		publisher: conn.NewTrusted(b.Server, "service")}
 	if err := s.add(n); err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
 // reauthorize checks a client's subscriptions again with auth_on_subscribe. about selects them; nil
@@ -420,7 +421,11 @@ func (b *Broker) reviewer(x hook.Revocation, done func()) func() {
 		clients, subscriptions := b.reviewAll(ctx, x)
 		if subscriptions > 0 {
 			changed, _ := describe(x)
-			b.Log.Warn(changed+" changed: removed subscriptions that it no longer permits", "clients", clients, "subscriptions", subscriptions,
+			var mountpoint string
+			if confined, ok := x.(hook.Confined); ok {
+				mountpoint = confined.Mountpoint()
+			}
+			b.Log.Warn(changed+" changed: removed subscriptions that it no longer permits", logs.Mountpoint(mountpoint), "clients", clients, "subscriptions", subscriptions,
 				"messages_dropped", dropped.Count()-had, "remedy", "explain last lists them; if the change was a mistake, undo "+
 					"it and have the clients subscribe again")
 		}

@@ -263,9 +263,16 @@ func (c *Consumer) Fail(reason string) {
 
 // Retry calls attempt until it succeeds, with growing pauses, and passes each error to Fail. It reports whether ctx still lasts.
 // The first call is made even if ctx has ended, so Retry(ctx, c.Commit) stores the progress of a consumer that stops.
+//
+// Dead letters are written a second time. While there are any to commit, each attempt waits for Set.AwaitCommits.
 func (c *Consumer) Retry(ctx context.Context, attempt func() error) bool {
 	var backoff retry.Backoff
 	for {
+		if await := c.spool.set.AwaitCommits; await != nil {
+			if letter := c.pendingLetter(); letter != nil {
+				await(ctx, letter.Message.Mountpoint)
+			}
+		}
 		err := attempt()
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err() == nil
@@ -278,6 +285,18 @@ func (c *Consumer) Retry(ctx context.Context, attempt func() error) bool {
 			return false
 		}
 	}
+}
+
+// pendingLetter returns a rejected entry that is not committed yet, or nil.
+func (c *Consumer) pendingLetter() *Entry {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range c.settled {
+		if letter := c.settled[i].letter; letter != nil {
+			return letter
+		}
+	}
+	return nil
 }
 
 // Handler delivers a batch, oldest entry first, and must return soon after ctx ends. If it returns nil, the entries are acknowledged,

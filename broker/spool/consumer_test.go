@@ -178,6 +178,28 @@ func TestConsumer_DeadLettersKeepOutOfTheMargin(t *testing.T) {
 	}
 }
 
+func TestConsumer_RetryPacesDeadLetters(t *testing.T) {
+	set, s := open(t, newDisk(), Config{Mountpoint: "acme"})
+	for range 2 {
+		check(s.Append(&mqtt.Message{Mountpoint: "acme", Topic: "t"}))
+	}
+	var waits []string
+	set.AwaitCommits = func(_ context.Context, mountpoint string) {
+		if s.DeadLetters().Stats().Entries == 0 {
+			waits = append(waits, mountpoint)
+		}
+	}
+	c := s.NewConsumer(ConsumerConfig{Mountpoint: "acme"})
+	list := must(c.Lease(2, 1<<20))
+	c.Ack(list[0])
+	c.Retry(t.Context(), c.Commit)
+	c.Reject(list[1], "bad")
+	c.Retry(t.Context(), c.Commit)
+	if !slices.Equal(waits, []string{"acme"}) || s.DeadLetters().Stats().Entries != 1 {
+		t.Errorf("waited for %q before the dead letter was stored, want once for acme; dead letters: %+v", waits, s.DeadLetters().Stats())
+	}
+}
+
 func TestDeadLetters_CountTheirReasons(t *testing.T) {
 	_, s := open(t, newDisk(), Config{Mountpoint: "acme"})
 	m, reason := &mqtt.Message{Mountpoint: "acme", Topic: "t"}, strings.Repeat("x", maxReason)

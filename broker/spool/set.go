@@ -39,6 +39,8 @@ type Queue interface {
 type Set struct {
 	// DroppedTraced, if set before a spool is used, gets the drops of messages that have a mqtt.Trace. It must not block.
 	DroppedTraced func(m *mqtt.Message, spool, reason string)
+	// AwaitCommits, if set before a spool is used, waits until a mountpoint may write again, or until ctx ends. See Consumer.Retry.
+	AwaitCommits func(ctx context.Context, mountpoint string)
 
 	store   store.Store
 	ledger  *ledger.Ledger

@@ -197,13 +197,7 @@ func (w *worker) trim(ctx context.Context, b *batch) (held *item) {
 	}
 	w.settle(b)
 	w.removal.Wait()
-	rejects := slices.ContainsFunc(b.items, func(x item) bool { return x.reason != "" })
-	w.removal.Go(func() {
-		if rejects { // dead letters are written again
-			_ = w.sink.tenants.Of(w.sink.config.Mountpoint).AwaitCommits(ctx) // the commit is also due after the end of ctx
-		}
-		w.backlog.Retry(ctx, w.backlog.Commit)
-	})
+	w.removal.Go(func() { w.backlog.Retry(ctx, w.backlog.Commit) })
 	return held
 }
 
