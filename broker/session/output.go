@@ -16,14 +16,15 @@ type Output struct {
 
 // shared are the payloads of an output in their order.
 type shared struct {
-	list []reference
-	size int // bytes of all of them
+	list    []reference
+	size    int // bytes of all of them that are not written yet
+	written int // bytes of the first one that were already written
 }
 
 // reference is a shared payload that follows own[:at] and all earlier references.
 type reference struct {
 	at int
-	p  []byte // the part that is not written yet
+	p  []byte
 }
 
 // The topic name, properties and payload of a message are referenced if they have shareFrom bytes together, except for those below
@@ -98,7 +99,7 @@ func (o *Output) first() []byte {
 	}
 	r := &o.refs.list[0]
 	if r.at == o.taken {
-		return r.p
+		return r.p[o.refs.written:]
 	}
 	return o.own[o.taken:r.at]
 }
@@ -110,6 +111,7 @@ func (o *Output) segments(list [][]byte) [][]byte {
 	}
 	at := o.taken
 	if o.refs != nil {
+		written := o.refs.written
 		for _, r := range o.refs.list {
 			if len(list)+2 > cap(list) {
 				return list
@@ -117,7 +119,7 @@ func (o *Output) segments(list [][]byte) [][]byte {
 			if at < r.at {
 				list = append(list, o.own[at:r.at])
 			}
-			list, at = append(list, r.p), r.at
+			list, at, written = append(list, r.p[written:]), r.at, 0
 		}
 	}
 	if at < len(o.own) && len(list) < cap(list) {
@@ -157,13 +159,14 @@ func (o *Output) takeShared(n int) {
 		own := min(n, r.at-o.taken)
 		o.taken += own
 		n -= own
-		k := min(n, len(r.p))
-		r.p = r.p[k:]
+		k := min(n, len(r.p)-o.refs.written)
+		o.refs.written += k
 		o.refs.size -= k
 		n -= k
-		if len(r.p) > 0 {
+		if o.refs.written < len(r.p) {
 			break
 		}
+		o.refs.written = 0
 		gone++
 	}
 	o.taken += n
@@ -197,7 +200,8 @@ func (m *Machine) NearlyFull() bool { return m.out.pending() > int(m.cfg.MaxOutp
 // counts until all of it is written.
 func (m *Machine) Held() int { return m.out.Cap() }
 
-// SharedBytes returns the sum of size for the unwritten parts of the shared payloads in the output.
+// SharedBytes returns the sum of size for the shared payloads in the output. One that is partly written
+// counts in full, since all of it stays in memory.
 func (m *Machine) SharedBytes(size func([]byte) int) (n int) {
 	if m.Shares() {
 		for _, r := range m.out.refs.list {

@@ -49,6 +49,15 @@ func TestOutput_Model(t *testing.T) {
 	}
 }
 
+func TestMachine_CountsPartlyWrittenPayloadInFull(t *testing.T) {
+	m := Machine{out: new(Output)}
+	m.out.add(make([]byte, 1<<20))
+	m.Taken(1<<20 - 1)
+	if held := m.SharedBytes(func(p []byte) int { return len(p) }); held != 1<<20 || m.Pending() != 1 {
+		t.Errorf("%d bytes are counted and %d pending, want 1 MB and 1", held, m.Pending())
+	}
+}
+
 // TestOutput_Shared: a large payload is not copied.
 func TestOutput_Shared(t *testing.T) {
 	var o Output

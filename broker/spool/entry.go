@@ -130,8 +130,8 @@ func AppendEntries(b []byte, entries []Entry) []byte {
 
 var errMalformed = errors.New("spool: malformed entries")
 
-// ParseEntries reads the result of AppendEntries. The messages refer to b, which must not change afterwards.
+// ParseEntries reads the result of AppendEntries. Like those of Spool.Read, each entry has its own memory.
 func ParseEntries(b []byte) ([]Entry, error) {
-	stored, err := parseStored(b)
+	stored, err := parseStored(b, pebblestore.CopyOps)
 	return entriesOf(stored), err
 }

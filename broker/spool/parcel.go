@@ -92,14 +92,14 @@ func parseParcel(record string, value []byte) (*Parcel, error) {
 	end := n + int(size)
 	p.Target = target(kind, string(rest[n:end]))
 	var err error
-	p.Entries, err = parseStored(rest[end:])
+	p.Entries, err = parseStored(rest[end:], pebblestore.ReadOps)
 	return p, err
 }
 
-// parseStored reads the result of AppendEntries in the stored form. The messages refer to b.
-func parseStored(b []byte) ([]store.Entry, error) {
+// parseStored reads the result of AppendEntries in the stored form, with pebblestore.ReadOps or CopyOps.
+func parseStored(b []byte, read func([]byte, *store.Batch) error) ([]store.Entry, error) {
 	var batch store.Batch
-	if err := pebblestore.ReadOps(b, &batch); err != nil {
+	if err := read(b, &batch); err != nil {
 		return nil, fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	list := make([]store.Entry, len(batch.Ops))

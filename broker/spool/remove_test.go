@@ -1,8 +1,10 @@
 package spool
 
 import (
+	"runtime"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -42,6 +44,28 @@ func TestNote_StaysWithItsEntryAndCounts(t *testing.T) {
 	if string(moved.Note) != "on x" || moved.ID != e.ID || !moved.Due.IsZero() || s.Stats().Bytes != int64(e.Message.Size()+4) {
 		t.Errorf("got %+v with %+v", moved, s.Stats())
 	}
+}
+
+// TestParseEntries_EntryKeepsNoOther: a worker that holds a small job is charged for that one only.
+func TestParseEntries_EntryKeepsNoOther(t *testing.T) {
+	var page []Entry
+	for i, size := range []int{1 << 20, 1 << 20, 1 << 20, 1} {
+		page = append(page, Entry{Number: uint64(i + 1), Message: &mqtt.Message{Mountpoint: "acme", Topic: "t", Payload: make([]byte, size)}})
+	}
+	encoded := AppendEntries(nil, page)
+	page = must(ParseEntries(encoded))
+	others := []weak.Pointer[byte]{weak.Make(&encoded[0])}
+	for _, e := range page[:3] {
+		others = append(others, weak.Make(&e.Message.Payload[0]))
+	}
+	small := page[3]
+	runtime.GC()
+	for i, p := range others {
+		if p.Value() != nil {
+			t.Errorf("the small entry keeps buffer %d in memory", i)
+		}
+	}
+	runtime.KeepAlive(small)
 }
 
 func TestDeadLetters_OneAtATime(t *testing.T) {

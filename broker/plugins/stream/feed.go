@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -188,7 +189,7 @@ type reader struct {
 type openStep struct {
 	partition, number uint64
 	message           *mqtt.Message // nil once the step is done
-	// frees is the memory to release when the position passes the step. Any message may keep its whole page in memory.
+	// frees is the memory to release when the position passes the step. The last step of a page has all of it.
 	frees int64
 }
 
@@ -250,18 +251,17 @@ func (r *reader) crowded() bool {
 	return len(r.open) >= maxOpen
 }
 
-// annotate replaces the messages of a page by copies with the user properties ts and id.
+// annotate replaces the messages of a page by copies with the user properties ts and id. The copies share no memory with
+// each other: one can stay in flight after the reader has ended, and is then charged with its own size only.
 func annotate(page []broker.FeedMessage, steps []step) {
-	copies, properties := make([]mqtt.Message, 0, len(page)), make([]byte, 0, len(page)*64)
+	var buffer [96]byte
 	for _, x := range steps {
 		if x.entry == nil {
 			continue
 		}
-		m, from := *x.entry.Message, len(properties)
-		properties = appendAnnotations(append(properties, m.Properties...), x.entry)
-		m.Properties = properties[from:len(properties):len(properties)]
-		copies = append(copies, m)
-		page[len(copies)-1].Message = &copies[len(copies)-1]
+		m := *x.entry.Message
+		m.Properties = slices.Concat(m.Properties, appendAnnotations(buffer[:0], x.entry))
+		page[0].Message, page = &m, page[1:]
 	}
 }
 

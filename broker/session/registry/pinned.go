@@ -123,7 +123,7 @@ func (r *Registry) allowance(party mqtt.Principal, pinned, limit int64) int64 {
 	return max(room, limit/minPinnedShare)
 }
 
-// payloadSet has the payloads that are counted already, each by its last byte, which a partly written one still has.
+// payloadSet has the payloads that are counted already, each by its last byte.
 type payloadSet map[*byte]struct{}
 
 // size adds a payload, and returns its length unless the set had it.

@@ -78,7 +78,12 @@ func AppendOps(b []byte, ops []store.Op) []byte {
 
 // ReadOps adds the operations that AppendOps has encoded to a batch. Their messages refer to b, which
 // must not change until the batch is committed.
-func ReadOps(b []byte, to *store.Batch) error {
+func ReadOps(b []byte, to *store.Batch) error { return readOps(b, to, false) }
+
+// CopyOps is ReadOps for messages that outlive the batch. Each has its own memory, so that it keeps neither b nor another one alive.
+func CopyOps(b []byte, to *store.Batch) error { return readOps(b, to, true) }
+
+func readOps(b []byte, to *store.Batch, clone bool) error {
 	d := view(b)
 	d.version()
 	n := d.uvarint(uint64(len(d.s)))
@@ -86,7 +91,11 @@ func ReadOps(b []byte, to *store.Batch) error {
 	var spare []mqtt.Message
 	message := func() *mqtt.Message {
 		place := d.uvarint(uint64(len(messages)))
-		if place == uint64(len(messages)) {
+		switch {
+		case place < uint64(len(messages)):
+		case clone:
+			messages = append(messages, d.message())
+		default:
 			if len(spare) == 0 { // double the allocation each time; an operation has at most one message
 				spare = make([]mqtt.Message, min(n, place+1))
 			}
