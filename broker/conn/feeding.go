@@ -30,13 +30,15 @@ const (
 
 // feedings are the subscriptions of a connection to feeds. Guarded by the client's lock.
 type feedings struct {
-	srv      *Server
-	session  *session.State
-	active   []*feeding
-	turn     int                    // index of the subscription that sends first
-	inflight map[uint64]fedInflight // by session number, also of subscriptions that have ended
-	peak     int                    // of inflight, see shrink.Delete
-	saving   bool                   // a timer is going to store the positions
+	srv         *Server
+	session     *session.State
+	active      []*feeding
+	byFilter    map[string]*feeding    // the same
+	turn        int                    // index of the subscription that sends first
+	inflight    map[uint64]fedInflight // by session number, also of subscriptions that have ended
+	peak        int                    // of inflight, see shrink.Delete
+	peakFilters int                    // likewise, of byFilter
+	saving      bool                   // a timer is going to store the positions
 
 	reopening bool        // reopenFeeds runs
 	retry     *time.Timer // starts it again; nil = never needed
@@ -90,14 +92,10 @@ func (c *Conn) feedings() *feedings {
 
 // find returns the subscription to a filter, or nil. fs may be nil.
 func (fs *feedings) find(filter string) *feeding {
-	if fs != nil {
-		for _, f := range fs.active {
-			if f.sub.Filter == filter {
-				return f
-			}
-		}
+	if fs == nil {
+		return nil
 	}
-	return nil
+	return fs.byFilter[filter]
 }
 
 // The memory of a feeding, and what its goroutine adds.
@@ -274,12 +272,12 @@ func (c *Conn) startFeeding(cl *registry.Client, sub mqtt.Subscription, r FeedRe
 		return nil
 	}
 	if c.feedings() == nil {
-		c.ensurePending().feeds = &feedings{srv: c.srv, session: cl.Session(), inflight: map[uint64]fedInflight{}}
+		c.ensurePending().feeds = &feedings{srv: c.srv, session: cl.Session(), byFilter: map[string]*feeding{}, inflight: map[uint64]fedInflight{}}
 		c.m.ObserveFeeds(c.pending.feeds)
 	}
 	f := &feeding{sub: sub, reader: r, wake: make(chan struct{}, 1)}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
-	c.pending.feeds.active = append(c.pending.feeds.active, f)
+	c.pending.feeds.active, c.pending.feeds.byFilter[sub.Filter] = append(c.pending.feeds.active, f), f
 	if r == nil {
 		c.suspend(f)
 	} else {
@@ -323,7 +321,9 @@ func (c *Conn) SyncFeed(sent string) {
 		f.sub = sub
 	default:
 		l.stop(f)
-		l.active = slices.DeleteFunc(l.active, func(x *feeding) bool { return x == f })
+		shrink.Delete(&l.byFilter, &l.peakFilters, sent)
+		i := slices.Index(l.active, f)
+		l.active = slices.Delete(l.active, i, i+1)
 	}
 }
 
@@ -360,7 +360,7 @@ func (c *Conn) flowFeeds(now time.Time) {
 	for i := range l.active {
 		at := (first + i) % len(l.active)
 		f := l.active[at]
-		if c.sendFed(now, l, f) > 0 {
+		if len(f.waiting) > 0 && c.sendFed(now, l, f) > 0 {
 			l.turn = at + 1
 		}
 		if f.wantRoom && c.feedRoom(f) > 0 {

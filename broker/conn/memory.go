@@ -259,38 +259,37 @@ func rank(list []holder) []holder {
 // holders returns the connections that hold a significant amount of memory.
 func (s *Server) holders(now time.Time) (list []holder) {
 	parts := s.partials.all()
-	add := func(c *Conn, owner mqtt.Principal, p partial, n int, stuck bool) { // n includes the bytes of p
-		if n < minHeld {
+	add := func(c *Conn, owner mqtt.Principal, p partial, n int, stuck bool) { // n includes the bytes of p; called with the lock held
+		if n < minHeld || c.ended {
 			return
 		}
-		ended, unread := c.inputState()
-		weight := n
+		unread, weight := c.inputPaused(), n
 		if unread {
 			weight -= p.bytes - p.bytes/lenience
 		}
-		if !ended {
-			list = append(list, holder{c, owner, s.ledger.Party(owner), n, weight, stuck || p.bytes >= largePartial &&
-				now.Sub(p.since) >= stallTimeout && !unread})
-		}
+		list = append(list, holder{c, owner, s.ledger.Party(owner), n, weight, stuck || p.bytes >= largePartial &&
+			now.Sub(p.since) >= stallTimeout && !unread})
 	}
-	s.Registry.Each(func(cl *registry.Client) bool {
+	s.Registry.EachLocked(func(cl *registry.Client) {
 		if c, n, stuck := connectionMemory(cl, now); c != nil {
 			add(c, registry.Payer(c.info), parts[c], n, stuck)
 			delete(parts, c)
 		}
-		return true
 	})
 	for c, p := range parts { // not yet accepted: the user name may still change
+		if cl := c.client.Load(); cl != nil && cl.Overdue() {
+			continue
+		}
+		cl := c.lock()
 		add(c, hook.Anonymous(c.listener.Mountpoint, c.info.Peer.Addr()), p, p.bytes, false)
+		c.unlock(cl)
 	}
 	return list
 }
 
 // connectionMemory returns a client's connection, nil if it has none, with the bytes that its end would free,
-// and whether its socket is stuck.
+// and whether its socket is stuck. Called with the lock held.
 func connectionMemory(cl *registry.Client, now time.Time) (c *Conn, bytes int, stuck bool) {
-	cl.Lock()
-	defer cl.Unlock()
 	c, _ = cl.Connection().(*Conn)
 	if c == nil {
 		return nil, 0, false
@@ -327,18 +326,23 @@ func (c *Conn) Pending() int { return c.m.Pending() }
 // Ending implements registry.Attachment.
 func (c *Conn) Ending() bool { return c.ended }
 
-// inputState reports whether the connection has ended, and whether the broker does not read it at
-// present.
-func (c *Conn) inputState() (ended, unread bool) {
-	cl := c.lock()
+// shed ends the connection, unless it has ended. It does not wait for a busy client, whose end then follows.
+func (c *Conn) shed(now time.Time, why string) bool {
+	cl := c.client.Load()
+	if cl == nil {
+		cl = c.lock()
+	} else if !cl.TryLock() {
+		c.spawn(func() {
+			defer c.unlock(c.lock())
+			c.shedLocked(now, why)
+		})
+		return true
+	}
 	defer c.unlock(cl)
-	return c.ended, c.inputPaused()
+	return c.shedLocked(now, why)
 }
 
-// shed ends the connection, unless it has ended.
-func (c *Conn) shed(now time.Time, why string) bool {
-	cl := c.lock()
-	defer c.unlock(cl)
+func (c *Conn) shedLocked(now time.Time, why string) bool {
 	if c.ended {
 		return false
 	}

@@ -160,7 +160,10 @@ func (c *Conn) flushWithin(now time.Time, checks time.Duration) (after func()) {
 	c.checkPermissions()
 	c.requireVerdicts()
 	c.limitBatches()
-	for !c.ended {
+	for writes := 0; !c.ended; writes++ {
+		if writes == tenantWrites && c.account() != nil && !c.m.Paused() {
+			c.yield()
+		}
 		if c.accepted() {
 			c.lendBuffer()
 			c.buf.checks.length, c.buf.checks.last = checks, 0

@@ -15,6 +15,10 @@ const (
 	checksInTurn   = 5 * time.Millisecond
 )
 
+// tenantWrites is the number of full outputs after which a flush for a tenant's client continues in turns too. The client may read as
+// fast as they are written.
+const tenantWrites = 16
+
 // checkSlice is the time for which a flush authorizes messages. The zero value is for checks outside a flush, and never ends.
 type checkSlice struct {
 	length, spent time.Duration

@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/retry"
+	"github.com/lunemq/lunemq/broker/routing/subtrie"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
@@ -252,22 +253,30 @@ func (b *Broker) recordRevocation(client *hook.Client, what, topic, answer strin
 // dropRefused drops a client's queued messages that match refused filters and no remaining
 // subscription. Messages of share groups have gone to other members.
 func (b *Broker) dropRefused(ctx context.Context, c *registry.Client, refused []string) error {
-	info, ok := c.Info(len(refused) > 0)
-	if !ok || len(refused) == 0 {
+	if len(refused) == 0 {
 		return nil
 	}
-	_, err := c.Discard(ctx, func(h *registry.QueuedMessage) bool {
-		name := h.Message.Topic
-		if h.Delivery.Share != nil || !slices.ContainsFunc(refused,
-			func(f string) bool { return topic.Match(f, name) }) {
-			return false
+	permitted := sync.OnceValue(func() *subtrie.Trie[bool] { // only if the client has messages
+		filters := subtrie.New[bool]()
+		for _, filter := range refused {
+			filters.Insert("", mqtt.Subscription{Filter: filter}, false)
 		}
+		info, _ := c.Info(true)
 		for _, sub := range authorized(&info) {
-			if sub.ShareName == "" && topic.Match(sub.Filter, name) {
-				return false
+			if sub.ShareName == "" {
+				filters.Insert("", mqtt.Subscription{Filter: sub.Filter}, true)
 			}
 		}
-		return true
+		return filters
+	})
+	var found subtrie.Result[bool]
+	_, err := c.Discard(ctx, func(h *registry.QueuedMessage) bool {
+		if h.Delivery.Share != nil {
+			return false
+		}
+		found.Reset()
+		permitted().Match("", h.Message.Topic, &found)
+		return len(found.Plain) > 0 && !slices.ContainsFunc(found.Plain, func(m subtrie.Match[bool]) bool { return m.Subscriber })
 	}, mqtt.DropNoPermission)
 	return err
 }

@@ -92,6 +92,9 @@ func (c *Client) Key() mqtt.SessionKey { return c.key }
 // Lock locks the client.
 func (c *Client) Lock() { c.mu.Lock() }
 
+// TryLock locks the client if that needs no wait, and reports whether it has.
+func (c *Client) TryLock() bool { return c.mu.TryLock() }
+
 // Unlock charges or releases what the session's messages have changed by, and unlocks the client. So no path that
 // adds or removes a message can miss the ledger.
 func (c *Client) Unlock() {

@@ -39,7 +39,11 @@ func (c *Client) messagesFrom(ctx context.Context, first uint64, f func(QueuedMe
 	after, unread := c.st.Unread()
 	last, spilled := c.st.Number(), c.st.Spilled()
 	c.Unlock()
-	for _, h := range items {
+	for i, h := range items {
+		items[i] = QueuedMessage{} // nothing is charged for a message that has left the session
+		if i%session.LoadPage == session.LoadPage-1 && (ctx.Err() != nil || c.hasEnded()) {
+			return ctx.Err()
+		}
 		if h.Inflight && spilled[h.Number] {
 			if _, err := c.reg.Store.Queue(c.key, h.Number-1, func(e store.Entry) bool {
 				if e.Number == h.Number {
@@ -61,6 +65,12 @@ func (c *Client) messagesFrom(ctx context.Context, first uint64, f func(QueuedMe
 		return err
 	}
 	return c.storedMessages(ctx, max(after+1, first)-1, last, f)
+}
+
+func (c *Client) hasEnded() bool {
+	c.Lock()
+	defer c.Unlock()
+	return c.dead
 }
 
 // storedMessages calls f for the queued messages in the store above a number and up to last. It reads a page before it calls f,

@@ -57,7 +57,7 @@ func (r *Registry) CountUsers(isolate bool) (excess map[mqtt.Principal]int64) {
 	_, limit := r.memory()
 	measures := limit > 0 && (isolate || sessions >= 0)
 	seen, closing := payloadSet{}, map[mqtt.Principal]int64{} // by party, bytes that are about to be freed
-	r.eachLocked(func(c *Client) {
+	r.EachLocked(func(c *Client) {
 		c.Account()
 		if isolate || r.SpillsNow() {
 			c.spill()
@@ -101,7 +101,7 @@ func (r *Registry) CountUsers(isolate bool) (excess map[mqtt.Principal]int64) {
 		next = &confined
 	}
 	if x.confined.Swap(next) != nil || next != nil {
-		r.eachLocked((*Client).confine)
+		r.EachLocked((*Client).confine)
 	}
 	return excess
 }

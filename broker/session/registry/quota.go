@@ -281,18 +281,6 @@ func (r *Registry) memory() (sessions, limit int64) {
 	return r.Memory()
 }
 
-// eachLocked calls f for each client that has a session, with its lock held.
-func (r *Registry) eachLocked(f func(*Client)) {
-	r.Each(func(c *Client) bool {
-		c.Lock()
-		defer c.Unlock()
-		if !c.dead && c.st != nil {
-			f(c)
-		}
-		return true
-	})
-}
-
 // memoryShort reports whether so much memory is in use that sessions have limited room.
 func (r *Registry) memoryShort() bool {
 	_, sessions := r.room()

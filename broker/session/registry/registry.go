@@ -96,6 +96,7 @@ type Registry struct {
 	reservations    atomic.Uint64 // counts connections
 	pools           pools
 	census          census
+	overdue         sync.Map // of *Client, see EachLocked
 	evictions       evictions
 	tenantEvictions sync.Map // of *evictions, by mountpoint
 	fullQueues      fullQueues
