@@ -314,12 +314,14 @@ const reclaimLimit = 2048
 
 // reclaim releases some references of a deleted session. It is called before the group's batches
 // are planned.
+//
+// It deletes them one by one. After each range deletion, the next read would sort all those in the memtable again.
 func (p *plan) reclaim() error {
 	if len(p.deleted) == 0 {
 		return nil
 	}
 	sid := p.deleted[0]
-	first := p.reclaimed // ranges with the same start would split into n² fragments, see trim
+	first := p.reclaimed // behind the tombstones of earlier groups
 	p.reclaimed = nil
 	if first == nil {
 		first = recordKey{sid, kindShared, 0}.append(nil)
@@ -342,17 +344,16 @@ func (p *plan) reclaim() error {
 		if err := p.refs.release(p, mid); err != nil {
 			return err
 		}
+		if err := p.b.Delete(it.Key(), nil); err != nil {
+			return err
+		}
 		last = append(last[:0], it.Key()...)
 		n++
 	}
 	if err := it.Error(); err != nil {
 		return err
 	}
-	if n > 0 {
-		if err := p.deleteRange(first, append(last, 0)); err != nil {
-			return err
-		}
-	}
+	p.trimmed = p.trimmed || n > 0
 	if ok {
 		p.reclaimed = append(last, 0)
 		return nil
