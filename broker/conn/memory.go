@@ -191,7 +191,7 @@ const lenience = 8
 
 // Shed ends connections because memory is short: first those that make no progress, then others.
 // Tenants and users that hold most in all their connections together come first, and of their connections the
-// largest. It reports whether it has ended any. Called without any lock.
+// largest. It reports whether it has ended any, or is going to. Called without any lock.
 func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
 	list := rank(s.withoutSmallTenants(s.holders(now)))
 	freed := int64(0)
@@ -334,7 +334,7 @@ func (c *Conn) shed(now time.Time, why string) bool {
 	} else if !cl.TryLock() {
 		c.spawn(func() {
 			defer c.unlock(c.lock())
-			c.shedLocked(now, why)
+			c.shedLocked(time.Now(), why)
 		})
 		return true
 	}

@@ -15,7 +15,7 @@ const (
 	checksInTurn   = 5 * time.Millisecond
 )
 
-// tenantWrites is the number of full outputs after which a flush for a tenant's client continues in turns too. The client may read as
+// tenantWrites is the number of writes after which a flush for a tenant's client continues in turns too. The client may read as
 // fast as they are written.
 const tenantWrites = 16
 

@@ -7,7 +7,8 @@
 // # Locks
 //
 // Each client has one lock (registry.Client). It guards connection, session, queue
-// and output buffer. A goroutine holds one client's lock at a time. While it holds
+// and output buffer. A goroutine holds one client's lock at a time; the helpers of
+// registry.Registry.EachLocked hand theirs over to its caller. While a goroutine holds
 // that lock, it may briefly take these, in this order:
 //
 //	registry shard    the map of clients

@@ -142,7 +142,7 @@ type Account struct {
 	// Results takes the place of the store's goroutine for the results of its clients' commits, and Timers that of the goroutine
 	// which ends expired sessions and publishes delayed wills.
 	Results, Timers Queue
-	// Checks continues deliveries whose authorization takes long.
+	// Checks continues long deliveries, and those whose authorization takes long.
 	Checks Queue
 
 	limits      atomic.Pointer[Limits]

@@ -10,7 +10,9 @@ func TestEachLocked_OmitsStuckClient(t *testing.T) {
 	r, _ := newTest()
 	stuck := offlineClients(r, "u", 3)[1]
 	count := func() (n int) {
-		r.EachLocked(func(*Client) { n++ })
+		if complete := r.EachLocked(func(*Client) { n++ }); complete != (n == 3) {
+			t.Errorf("visited %d of 3 clients, and the result is %v", n, complete)
+		}
 		return n
 	}
 	stuck.Lock()

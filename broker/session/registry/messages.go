@@ -18,8 +18,8 @@ type QueuedMessage struct {
 
 // Messages calls f for each message of the session until f returns false: first those in flight,
 // then the queue in order. Messages that are only in the store are read from there. f is called
-// without a lock, so concurrent changes may be seen or missed. It returns errors of the store,
-// of ctx and of admin.Reserve.
+// without a lock, so concurrent changes may be seen or missed, and the end of the session may
+// end the calls. It returns errors of the store, of ctx and of admin.Reserve.
 func (c *Client) Messages(ctx context.Context, f func(QueuedMessage) bool) error {
 	return c.messagesFrom(ctx, 0, f)
 }
@@ -41,8 +41,8 @@ func (c *Client) messagesFrom(ctx context.Context, first uint64, f func(QueuedMe
 	c.Unlock()
 	for i, h := range items {
 		items[i] = QueuedMessage{} // nothing is charged for a message that has left the session
-		if i%session.LoadPage == session.LoadPage-1 && (ctx.Err() != nil || c.hasEnded()) {
-			return ctx.Err()
+		if i%session.LoadPage == session.LoadPage-1 && c.hasEnded() {
+			return nil
 		}
 		if h.Inflight && spilled[h.Number] {
 			if _, err := c.reg.Store.Queue(c.key, h.Number-1, func(e store.Entry) bool {

@@ -35,12 +35,13 @@ type census struct {
 
 	mu      sync.Mutex               // serializes CountUsers
 	active  bool                     // the last call has counted
+	partial bool                     // its confine has omitted a client
 	charged map[mqtt.Principal]int64 // by tenant, bytes in ledger.Ledger.TenantMemory
 }
 
 // CountUsers makes all charges exact while little room is left, including those that are not kept otherwise. If memory is
 // short, it spills the messages of offline clients, and confines the sessions of users and tenants that pin much of it. It
-// must be called when room becomes short, and then every few seconds.
+// must be called when room becomes short, and then every few seconds. A client that EachLocked omits keeps its charges.
 //
 // With isolate it measures memory that is not short yet, and includes all that connections hold. If memory is short, it then
 // returns the bytes that each party must free by closing connections, because confinement has not stopped it.
@@ -51,7 +52,7 @@ func (r *Registry) CountUsers(isolate bool) (excess map[mqtt.Principal]int64) {
 	queues, sessions := r.room()
 	wasActive := x.active
 	x.active = isolate || queues >= 0 || sessions >= 0
-	if !x.active && !wasActive {
+	if !x.active && !wasActive && !x.partial {
 		return nil
 	}
 	_, limit := r.memory()
@@ -100,8 +101,8 @@ func (r *Registry) CountUsers(isolate bool) (excess map[mqtt.Principal]int64) {
 	if len(confined) > 0 {
 		next = &confined
 	}
-	if x.confined.Swap(next) != nil || next != nil {
-		r.EachLocked((*Client).confine)
+	if x.confined.Swap(next) != nil || next != nil || x.partial {
+		x.partial = !r.EachLocked((*Client).confine)
 	}
 	return excess
 }

@@ -33,7 +33,7 @@ type plan struct {
 	reclaimed []byte      // key at which reclaim continues with the first of them, nil = its start
 	tallies   []*session  // whose summaries the group may change
 	unsynced  bool        // the last write was not synced
-	trimmed   bool        // a range was deleted since flushTrimmed has last flushed
+	trimmed   bool        // a range was deleted or reclaimed since flushTrimmed has last flushed
 	newest    int64       // latest time in a record, ns since 1970
 	scratch   []byte
 	key       []byte

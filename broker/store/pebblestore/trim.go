@@ -14,8 +14,8 @@ func (p *plan) deleteRange(from, to []byte) error {
 	return p.b.DeleteRange(from, to, nil)
 }
 
-// flushTrimmed flushes the memtable at the first time stamp after a range deletion. An idle store would otherwise keep the deleted
-// entries on the disk. Called by the committer.
+// flushTrimmed flushes the memtable at the first time stamp after a range deletion or reclaim. An idle store would otherwise keep the
+// deleted entries on the disk. Called by the committer.
 //
 // The database has an option for this. But its timer may fire during Close, where an error of the log would end the process.
 func (s *Store) flushTrimmed() error {
