@@ -27,6 +27,9 @@ type reference struct {
 	p  []byte
 }
 
+// referenceBytes is the size of a reference.
+const referenceBytes = 32
+
 // The topic name, properties and payload of a message are referenced if they have shareFrom bytes together, except for those below
 // leastShared. Copying less is cheaper than separate segments.
 const (
@@ -38,12 +41,15 @@ const (
 // NewOutput returns an output with a capacity of n bytes.
 func NewOutput(n int) *Output { return &Output{own: make([]byte, 0, n)} }
 
-// Cap returns how many bytes of memory it takes, shared ones not counted.
+// Cap returns how many bytes of memory it takes. Of shared payloads, only the references count.
 func (o *Output) Cap() int {
-	if o == nil {
+	switch {
+	case o == nil:
 		return 0
+	case o.refs == nil:
+		return cap(o.own)
 	}
-	return cap(o.own)
+	return cap(o.own) + cap(o.refs.list)*referenceBytes
 }
 
 // pending returns the number of bytes that are not written yet.

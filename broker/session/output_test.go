@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unsafe"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -58,6 +59,16 @@ func TestMachine_CountsPartlyWrittenPayloadInFull(t *testing.T) {
 	}
 }
 
+func TestMachine_CountsReferences(t *testing.T) {
+	m, p := Machine{out: new(Output)}, make([]byte, leastShared)
+	for range 1000 {
+		m.out.add(p)
+	}
+	if want := 1000 * int(unsafe.Sizeof(reference{})); m.Held() < want {
+		t.Errorf("%d bytes are counted, want at least %d", m.Held(), want)
+	}
+}
+
 // TestOutput_Shared: a large payload is not copied.
 func TestOutput_Shared(t *testing.T) {
 	var o Output
@@ -81,8 +92,8 @@ func TestOutput_LargePublish(t *testing.T) {
 				p := packet.Publish{QoS: mqtt.AtLeastOnce, PacketID: 1 + id, Topic: msg.Topic, Properties: msg.Properties, Payload: msg.Payload}
 				want = p.Append(want, v)
 			}
-			if got := bytes.Join(m.Segments(make([][]byte, 0, 16)), nil); !bytes.Equal(got, want) || m.Held() > leastShared {
-				t.Errorf("sizes %v, version %v: %d of %d bytes, equal: %t; %d are copies", size, v, len(got), len(want), bytes.Equal(got, want), m.Held())
+			if got := bytes.Join(m.Segments(make([][]byte, 0, 16)), nil); !bytes.Equal(got, want) || cap(m.out.own) > leastShared {
+				t.Errorf("sizes %v, version %v: %d of %d bytes, equal: %t; %d are copies", size, v, len(got), len(want), bytes.Equal(got, want), cap(m.out.own))
 			}
 		}
 	}

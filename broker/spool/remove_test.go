@@ -2,8 +2,10 @@ package spool
 
 import (
 	"runtime"
+	"strings"
 	"testing"
 	"time"
+	"unsafe"
 	"weak"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
@@ -66,6 +68,18 @@ func TestParseEntries_EntryKeepsNoOther(t *testing.T) {
 		}
 	}
 	runtime.KeepAlive(small)
+}
+
+// TestParseEntries_TopicKeepsNoLongName: the output of a client refers to a long topic, and is charged for that alone.
+func TestParseEntries_TopicKeepsNoLongName(t *testing.T) {
+	m := &mqtt.Message{Topic: strings.Repeat("t", 256), Publisher: mqtt.SessionKey{ClientID: strings.Repeat("c", 2048)}}
+	m = must(ParseEntries(AppendEntries(nil, []Entry{{Number: 1, Message: m}})))[0].Message
+	topic, publisher := m.Topic, weak.Make(unsafe.StringData(m.Publisher.ClientID))
+	runtime.GC()
+	if publisher.Value() != nil {
+		t.Error("the topic keeps the client identifier in memory")
+	}
+	runtime.KeepAlive(topic)
 }
 
 func TestDeadLetters_OneAtATime(t *testing.T) {

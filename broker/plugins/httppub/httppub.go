@@ -172,7 +172,7 @@ func (p *plugin) publish(w http.ResponseWriter, body *requestBody, own listener.
 	if awaits {
 		return p.request(r.Context(), body, q, cfg.MaxTimeout)
 	}
-	deliveries, err := client.Publish(r.Context(), &q.message)
+	deliveries, err := client.Publish(r.Context(), q.message)
 	return map[string]any{"result": "ok", "copies": deliveries}, err
 }
 

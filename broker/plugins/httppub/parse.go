@@ -25,8 +25,8 @@ import (
 // publishRequest is a request to publish a message.
 type publishRequest struct {
 	conn.Credentials
-	message mqtt.Message
-	timeout string // see parseTimeout
+	message *mqtt.Message // a queue that has it must not keep the request in memory
+	timeout string        // see parseTimeout
 }
 
 // publishFields are the names of parameters in the query, in headers and in a JSON object.
@@ -182,9 +182,7 @@ func oversized(p *packet.MessageProperties) string {
 
 // makePublish converts parameters to a message.
 func makePublish(fields map[string]string, payload []byte, props *packet.MessageProperties) (*publishRequest, error) {
-	p := &publishRequest{Credentials: credentialsOf(fields), timeout: fields["timeout"]}
-	m := &p.message
-	m.Topic, m.Payload = fields["topic"], payload
+	m := &mqtt.Message{Topic: fields["topic"], Payload: payload}
 	if m.Topic == "" {
 		return nil, refuse(http.StatusBadRequest, "topic is missing")
 	}
@@ -232,7 +230,7 @@ func makePublish(fields map[string]string, payload []byte, props *packet.Message
 	if _, err := packet.DecodeProperties(m.Properties); err != nil {
 		return nil, refuse(http.StatusBadRequest, err.Error())
 	}
-	return p, nil
+	return &publishRequest{Credentials: credentialsOf(fields), message: m, timeout: fields["timeout"]}, nil
 }
 
 // userFields are the parameter names of user properties. The last one is VerneMQ's.

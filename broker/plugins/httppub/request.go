@@ -40,7 +40,7 @@ func (p *plugin) request(ctx context.Context, body *requestBody, q *publishReque
 	if err != nil {
 		return nil, err
 	}
-	m := &q.message
+	m := q.message
 	props, _ := packet.DecodeProperties(m.Properties) // makePublish has checked them
 	if props.ResponseTopic == "" || props.ResponseTopic == m.Topic || m.Retain {
 		return nil, refuse(http.StatusBadRequest, "a request needs a response_topic other than its topic, and cannot be retained")

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"unsafe"
 	"weak"
+
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
 // TestParsePublish_CopiesQuery: a retained topic does not keep the request line, which may have the
@@ -29,4 +31,17 @@ func TestParsePublish_LineBreaksAreNotKept(t *testing.T) {
 	if got := p.message.Payload; string(got) != "AAA" || cap(got) > 100 {
 		t.Errorf("the payload %q keeps %d bytes", got, cap(got))
 	}
+}
+
+func TestMakePublish_MessageKeepsNoRequest(t *testing.T) {
+	p, err := makePublish(map[string]string{"topic": "t", "timeout": strings.Repeat("1", 1<<20)}, nil, &packet.MessageProperties{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	queued, request := p.message, weak.Make(p)
+	runtime.GC()
+	if request.Value() != nil {
+		t.Error("the message keeps its request in memory")
+	}
+	runtime.KeepAlive(queued)
 }

@@ -222,11 +222,15 @@ func (d *decoder) messageInto(m *mqtt.Message, clone bool) *mqtt.Message {
 		return nil
 	}
 	data := unsafe.Slice(unsafe.StringData(rest), len(rest))
-	if clone {
+	long := len(names) > mqtt.NameAllowance
+	if clone && !long {
 		names = strings.Clone(names)
 	}
 	m.Mountpoint, names = names[:n[0]], names[n[0]:]
 	m.Topic, names = names[:n[1]], names[n[1]:]
+	if clone && long { // the topic may outlive the others in the output of a client, which is charged for it alone
+		m.Mountpoint, m.Topic, names = strings.Clone(m.Mountpoint), strings.Clone(m.Topic), strings.Clone(names)
+	}
 	store.ParsePublisher(names[:n[2]], m)
 	m.Publisher.ClientID = names[n[2]:]
 	if n[4] > 0 {
