@@ -206,13 +206,23 @@ func (l *logins) len() int64 {
 	return int64(len(l.input))
 }
 
+// largeHandshake is the ListenerInfo.HandshakeBytes above which a login replaces no other one, since that would not free as much.
+const largeHandshake = 24 << 10
+
 // enter counts a new connection as a login, and closes another one if there are too many.
 func (l *Listener) enter(c *Conn, now time.Time) {
 	free, limit := math.MaxInt32, ""
 	if l.FreeForLogins != nil && !quota.May(l.logins.len(), 1) { // a few logins are always permitted
 		free, limit = l.FreeForLogins()
 	}
-	hold, fits := ListenerMemory{c.srv, l}.Admit()
+	kept := int64(c.info.Listener.HandshakeBytes)
+	hold, fits := ListenerMemory{c.srv, l}.admit(kept)
+	if !fits && kept > largeHandshake {
+		hold.Close()
+		c.refuseLogin(now, hook.Verdict{Decision: hook.Deny, Outage: hook.ConnectionsOutage,
+			Reason: pendingLimit + " is nearly reached, and has no room for so large a TLS handshake; the client can retry, or send fewer certificates"})
+		return
+	}
 	if !fits {
 		free, limit = 0, pendingLimit
 	}
@@ -498,7 +508,7 @@ func (in *reader) afterBackoff(now time.Time, a LoginAttempt, blocks bool, check
 		if bytes > 0 { // the charge of a login ends with its connection, but a plugin may go on waiting
 			hold := c.srv.loginChecks.Hold(c.listener.loginPayer())
 			defer hold.Close()
-			if hold.Reserve(bytes) != nil {
+			if hold.Reserve(bytes+int64(c.info.Listener.HandshakeBytes)) != nil {
 				c.refuseLogin(time.Now(), tooManyChecks)
 				return
 			}

@@ -62,7 +62,7 @@ func (l *Listener) connectionBytes() int64 {
 
 // footprint returns the bytes of an authenticated client in Server.connectionMemory.
 func (c *Conn) footprint() int64 {
-	return c.listener.connectionBytes() + int64(len(c.info.Key.ClientID)+len(c.info.Username))
+	return c.listener.connectionBytes() + int64(c.info.Listener.HandshakeBytes+len(c.info.Key.ClientID)+len(c.info.Username))
 }
 
 // lingering is the charge for a tenant's connection that has ended, but is not closed yet. That can take long: the client may not read, or
@@ -133,11 +133,14 @@ type ListenerMemory struct {
 
 // Admit charges an unfinished handshake or login to the listener, with the input that it may always send. That applies to all
 // listeners of a broker with tenants, because a plugin can move a client to any mountpoint.
-func (m ListenerMemory) Admit() (hold *ledger.Hold, fits bool) {
+func (m ListenerMemory) Admit() (hold *ledger.Hold, fits bool) { return m.admit(0) }
+
+// admit is Admit for a connection with so many more bytes.
+func (m ListenerMemory) admit(more int64) (hold *ledger.Hold, fits bool) {
 	if len(m.Server.Tenants.All()) == 0 {
 		return nil, true
 	}
-	hold, size := m.Server.pending.Hold(m.Listener.loginPayer()), m.Listener.connectionBytes()+smallLogin
+	hold, size := m.Server.pending.Hold(m.Listener.loginPayer()), m.Listener.connectionBytes()+smallLogin+more
 	if hold.Reserve(size) == nil {
 		return hold, true
 	}

@@ -237,8 +237,12 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 	serve := func(nc engine.NetConn, p listener.Peer) {
 		peer := &hook.Client{Peer: p.Remote, Username: p.Identity, HasUser: p.Identity != "", Proven: p.Identity != "",
 			Key: mqtt.SessionKey{ClientID: p.ClientID}, Listener: settings.At(p.Local, p.Cert, p.Unbound)}
-		if p.Cert != nil && len(ls.server.Tenants.All()) > 0 {
-			peer.Listener.CertBytes = p.CertBytes()
+		if (p.Cert != nil || p.HandshakeBytes > 0) && len(ls.server.Tenants.All()) > 0 {
+			peer.Listener = new(*peer.Listener) // it may be shared
+			peer.Listener.HandshakeBytes = p.HandshakeBytes
+			if p.Cert != nil {
+				peer.Listener.CertBytes = p.CertBytes()
+			}
 		}
 		since := p.Since
 		ls.engine.Add(nc, func(ec engine.Conn) engine.Handler { return conn.New(ls.server, settings, ec, peer, since) })

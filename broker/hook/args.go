@@ -155,6 +155,8 @@ type ListenerInfo struct {
 	Forward    bool // forward_connection_opts
 	Cert       *x509.Certificate
 	CertBytes  int // memory of Cert; 0 in a broker without tenants
+	// HandshakeBytes is the memory that the connection keeps of a TLS handshake that was large or had certificates; 0 in a broker without tenants.
+	HandshakeBytes int
 	// CertFingerprint stands in for Cert when the connection is gone, see Client.Fingerprint.
 	CertFingerprint string
 	// CertNames stands in for the names of Cert in a recorded event.

@@ -111,6 +111,8 @@ type Peer struct {
 	ClientID string
 	// Unbound is the option that has given Identity, if the listener does not set it itself; otherwise "".
 	Unbound string
+	// HandshakeBytes is about the memory that the connection keeps of its TLS handshake, beyond that of an ordinary one without certificates.
+	HandshakeBytes int
 }
 
 // State is the state of a listener.

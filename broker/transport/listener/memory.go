@@ -77,6 +77,17 @@ func (p *Peer) CertBytes() int {
 	return tlsconfig.CertificateBytes(p.Cert) + cap(p.Cert.Raw) - len(p.Cert.Raw)
 }
 
+// keptBytes returns Peer.HandshakeBytes. crypto/tls keeps its buffer for handshake messages, which grows by doubling, a copy of
+// parts such as the server name, and all certificates that the client has sent.
+func keptBytes(input int, certs []*x509.Certificate) int {
+	const copies, ordinary = 3, 8 << 10
+	n := copies * input
+	for _, c := range certs {
+		n += tlsconfig.CertificateBytes(c)
+	}
+	return max(0, n-ordinary)
+}
+
 // checkChainSize returns an error if a client's certificates, which its connection keeps, need more than maxChain once they are parsed.
 func checkChainSize(chain [][]byte) error {
 	size := 0

@@ -8,12 +8,14 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"net/url"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+	"unsafe"
 
 	"github.com/gobwas/ws"
 
@@ -221,6 +223,28 @@ func TestTLS_LimitsRecordsWithoutData(t *testing.T) {
 			t.Errorf("above the limit: %v", err)
 		}
 	})
+}
+
+func TestPeer_HandshakeBytes(t *testing.T) {
+	x := newSecured(t, func(*Spec, *certtest.CA) {})
+	if p := x.admitted(x.ca.Client()); p.HandshakeBytes != 0 {
+		t.Errorf("an ordinary handshake keeps %d bytes", p.HandshakeBytes)
+	}
+	c := x.ca.Client()
+	c.ServerName, c.InsecureSkipVerify = strings.Repeat("x", 20_000), true
+	if p := x.admitted(c); p.HandshakeBytes < 2*len(c.ServerName) {
+		t.Errorf("a long server name: %d bytes", p.HandshakeBytes)
+	}
+
+	x = newSecured(t, func(s *Spec, _ *certtest.CA) { s.TLS.Require = true })
+	other := x.ca.Issue(t, "other", func(c *x509.Certificate) { c.URIs = slices.Repeat([]*url.URL{{Path: "x"}}, 200) })
+	chain := x.ca.Issue(t, "device", nil).TLS()
+	chain.Certificate = append(chain.Certificate, other.TLS().Certificate...)
+	c = x.ca.Client()
+	c.Certificates = []tls.Certificate{chain}
+	if p := x.admitted(c); p.HandshakeBytes < 200*int(unsafe.Sizeof(url.URL{})) {
+		t.Errorf("a further certificate with many names: %d bytes", p.HandshakeBytes)
+	}
 }
 
 // TestPeer_CertBytes: a certificate shares its memory with the others that the client has sent.

@@ -106,6 +106,7 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	*from = handshakeConn{Conn: from.Conn} // the rest would use memory for the life of the connection
 	e.peer.Since = time.Now()
 	list := state.PeerCertificates
+	e.peer.HandshakeBytes = keptBytes(e.input, list)
 	if len(list) == 0 {
 		return nil
 	}
