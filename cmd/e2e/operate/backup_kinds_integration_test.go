@@ -139,6 +139,7 @@ var otherWriters = map[string]string{
 	"broker/internal/records:Collection":      "the mechanism itself",
 	"broker/internal/storage:DataDir":         "makes and verifies backups",
 	"broker/plugins/users:DataDir":            "only reads",
+	"broker/plugins/tenant:Collection":        "only reads, to check a restore",
 	"broker/core:DataDir":                     "the setting itself",
 	"broker/core:PinRecord":                   "Node.SaveState, which is not restored",
 	"broker/session/lifecycle:PinRecord":      "open connections, which are not restored",
