@@ -167,7 +167,7 @@ func TestFrames_LimitsThoseWithoutData(t *testing.T) {
 	})
 }
 
-// TestTLS_LimitsInputWithoutData: application data of any length passes. Other input ends the connection after more than a record.
+// TestTLS_LimitsInputWithoutData: application data of any length passes. Other input ends the connection after a few kB.
 func TestTLS_LimitsInputWithoutData(t *testing.T) {
 	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.TLS.CAFile = "" })
 	data := make([]byte, 1<<20)
@@ -181,9 +181,52 @@ func TestTLS_LimitsInputWithoutData(t *testing.T) {
 
 	near, far := net.Pipe()
 	defer near.Close()
-	go func() { _, _ = far.Write(bytes.Repeat([]byte{0xFF}, len(data))) }()
+	go func() { _, _ = far.Write(bytes.Repeat(append([]byte{23, 3, 3, 4, 0}, data[:1024]...), 100)) }()
 	if n, err := io.Copy(io.Discard, &handshakeConn{Conn: near}); !errors.Is(err, errNoData) || n > 2*maxWithoutData {
 		t.Errorf("%v after %d bytes", err, n)
+	}
+}
+
+// TestTLS_ReadsNoPartOfALaterRecord: crypto/tls would enlarge its buffer for a record that begins far from its start.
+func TestTLS_ReadsNoPartOfALaterRecord(t *testing.T) {
+	var stream []byte
+	var ends []int
+	for _, size := range []int{16000, 16400, 1, readAhead - 13, 16400, 0, 3000} {
+		stream = append(append(stream, 23, 3, 3, byte(size>>8), byte(size)), make([]byte, size)...)
+		ends = append(ends, len(stream))
+	}
+	var in input
+	for at, emptyAt := 0, 0; at < len(stream); { // emptyAt is where the buffer was last empty
+		n := min(in.readLimit(), len(stream)-at)
+		for _, end := range ends {
+			if at < end && end < at+n && end-emptyAt > readAhead {
+				t.Fatalf("a record begins %d bytes into the buffer", end-emptyAt)
+			}
+		}
+		in.count(stream[at : at+n])
+		if at += n; slices.Contains(ends, at) {
+			emptyAt = at
+		}
+	}
+}
+
+// TestTLS_TinyRecordsTakeTurns: their work adds up across reads, and ordinary records cause none.
+func TestTLS_TinyRecordsTakeTurns(t *testing.T) {
+	x := newSecured(t, func(s *Spec, _ *certtest.CA) { s.TLS.CAFile = "" })
+	for size, paced := range map[int]bool{1: true, 100: false, maxRecord: false} {
+		const records = 100
+		client := tls.Client(dial(t, x.Listener), x.ca.Client())
+		go func() {
+			for range records {
+				_, _ = client.Write(make([]byte, size))
+			}
+		}()
+		a := next(t, x.arrivals)
+		readFull(t, a.Conn, make([]byte, records*size), string(make([]byte, records*size)))
+		if f := a.Conn.(*tlsConn).below.framing; f.turns == nil || f.work >= records*recordCost != paced {
+			t.Errorf("records of %d bytes: %+v", size, f)
+		}
+		_ = a.Close()
 	}
 }
 

@@ -73,9 +73,12 @@ type tlsConn struct {
 
 // Limits of what a client sends after the handshake.
 const (
-	// maxWithoutData is how many bytes may come without any application data: more than the largest record. crypto/tls would buffer up to
-	// 256 kB of a handshake message.
-	maxWithoutData = 24 << 10
+	// maxWithoutData is how many bytes of complete records may come without application data. A key update with padding fits. crypto/tls
+	// would buffer up to 256 kB of a handshake message.
+	maxWithoutData = 6 << 10
+	// readAhead is how many bytes are read when a record begins. The input buffer of crypto/tls doubles if a record does not fit behind
+	// the earlier ones, and never shrinks. This keeps it at 40 kB instead of 72.
+	readAhead = 1 << 10
 	// maxOtherRecords is how many records without application data may come in a second. Each key update derives keys, outside any limit of
 	// a tenant.
 	maxOtherRecords = 20
@@ -114,6 +117,17 @@ func (in *input) count(p []byte) {
 	}
 }
 
+// readLimit returns how many bytes the next read may return.
+func (in *input) readLimit() int {
+	switch in.header {
+	case 0:
+		return readAhead
+	case recordHeader:
+		return int(in.length)
+	}
+	return recordHeader - int(in.header)
+}
+
 // forget exempts the input so far, which is part of the handshake.
 func (in *input) forget() { in.bytes, in.records = 0, 0 }
 
@@ -122,12 +136,13 @@ func (in *input) delivered() { in.bytes, in.records = 0, max(0, in.records-1) }
 
 // check returns errNoData, errOtherRecords or nil. It is called when crypto/tls reads, and so has processed all complete records.
 func (in *input) check() error {
-	if in.records > 0 {
-		if now := time.Now().Unix(); now != in.second {
-			in.second, in.others = now, 0
-		}
-		in.others, in.records = in.others+in.records, 0
+	if in.records == 0 {
+		return nil
 	}
+	if now := time.Now().Unix(); now != in.second {
+		in.second, in.others = now, 0
+	}
+	in.others, in.records = in.others+in.records, 0
 	switch {
 	case in.bytes > maxWithoutData:
 		return errNoData
@@ -142,6 +157,7 @@ func (c *tlsConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
 		c.below.input.delivered()
+		c.below.framing.add(recordCost - dataCredit*n)
 	}
 	return n, err
 }

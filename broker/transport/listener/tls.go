@@ -103,7 +103,11 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	from.releaseSlot()
 	state, chains := c.ConnectionState(), from.chains
 	e.conn = &tlsConn{Conn: c, below: from, size: min(s.recordSize, requestedRecordSize(from.hello, state.Version))}
-	*from = handshakeConn{Conn: from.Conn} // the rest would use memory for the life of the connection
+	*from = handshakeConn{Conn: from.Conn, input: from.input} // the rest would use memory for the life of the connection
+	from.input.forget()
+	if e.listener.guard == nil { // a guarded port reads all input in a time slice
+		from.framing.turns = &e.listener.turns
+	}
 	e.peer.Since = time.Now()
 	list := state.PeerCertificates
 	e.peer.HandshakeBytes = keptBytes(e.input, list)
@@ -145,7 +149,8 @@ type handshakeConn struct {
 	writes   int               // flights written during the handshake
 	retried  bool              // a HelloRetryRequest was sent
 
-	input input
+	input   input
+	framing framing
 
 	more   atomic.Bool // tlsConn.Write has further records, so Write only collects them
 	output []byte      // those records; guarded by the lock that crypto/tls holds during Write
@@ -214,9 +219,12 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 		c.input.forget()
 	} else if err := c.input.check(); err != nil {
 		return 0, err
+	} else {
+		p = p[:min(len(p), c.input.readLimit())]
 	}
 	n, err := c.Conn.Read(p)
 	c.input.count(p[:n])
+	c.framing.add(n)
 	if c.received != nil && err == nil {
 		if err = c.received(n); err != nil {
 			return 0, err

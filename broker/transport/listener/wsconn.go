@@ -22,10 +22,10 @@ import (
 // Spec: RFC 6455; MQTT 5.0 §6.
 type wsConn struct {
 	net.Conn
-	in    frames
-	turns *timeslice.Group // see manyHeaders
-	rest  []byte           // received with the handshake
-	ended error            // result of Read from now on
+	in      frames
+	framing framing
+	rest    []byte // received with the handshake
+	ended   error  // result of Read from now on
 
 	closing atomic.Bool // a Close frame was sent, after which nothing may be sent
 
@@ -40,7 +40,7 @@ const closeTimeout = time.Second
 
 // newWSConn returns the stream within c. rest holds bytes that were read from c before.
 func newWSConn(c net.Conn, rest []byte, maxFrame int64, turns *timeslice.Group) *wsConn {
-	w := &wsConn{Conn: c, rest: rest, turns: turns}
+	w := &wsConn{Conn: c, rest: rest, framing: framing{turns: turns}}
 	w.in = frames{max: maxFrame, control: w.control}
 	return w
 }
@@ -51,9 +51,7 @@ func (w *wsConn) Read(p []byte) (int, error) {
 	for w.ended == nil && len(p) > 0 {
 		n, err := w.readRaw(p)
 		m, wrong := w.in.decode(p[:n])
-		if n-m > manyHeaders {
-			w.turns.Wait(nil)
-		}
+		w.framing.add(frameByteCost*(n-m) - m)
 		switch {
 		case wrong != nil:
 			w.ended = wrong
@@ -71,10 +69,6 @@ func (w *wsConn) Read(p []byte) (int, error) {
 	}
 	return 0, w.ended
 }
-
-// manyHeaders is the number of bytes of frame headers in one read from which a connection waits for its turn. That is about
-// 500 frames, which a peer can send without logging in.
-const manyHeaders = 3 << 10
 
 // discard reads until the peer closes, so that the peer receives the Close frame. If a socket is
 // closed with unread input, the system discards what was sent.
