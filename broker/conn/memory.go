@@ -193,7 +193,7 @@ const lenience = 8
 // Tenants and users that hold most in all their connections together come first, and of their connections the
 // largest. It reports whether it has ended any, or is going to. Called without any lock.
 func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
-	list := rank(s.withoutSmallTenants(s.holders(now)))
+	list := rank(s.withoutSmallTenants(s.holders(now, s.mostConnected())))
 	freed := int64(0)
 	for _, h := range list {
 		if h.stalled && freed < x.Stopped {
@@ -210,10 +210,37 @@ func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
 	return ended
 }
 
-// protectedShare is the divisor of memory_limit that gives the memory which Shed leaves to the tenants, in equal parts.
+// The ledger has estimates, and a tenant may find memory that is not in it. The measures against a full memory then must not hit the
+// others. So each tenant has an equal part of memory_limit divided by protectedShare, within which its clients log in and stay connected.
 const protectedShare = 16
 
-// withoutSmallTenants removes the holders of tenants that are within their part of protectedShare, unless they are stalled. The
+// protectedPart returns that part in bytes.
+func (s *Server) protectedPart() int64 {
+	return s.partOfMemory(protectedShare)() / int64(max(1, len(s.Tenants.All())))
+}
+
+// hasMemoryForLogin reports whether the use of memory permits a login to a mountpoint.
+func (s *Server) hasMemoryForLogin(mountpoint string) bool {
+	return s.Pressure.Level() < pressure.Full ||
+		s.Tenants.Of(mountpoint) != nil && s.ledger.TenantMemory().UsedIn(mountpoint) < s.protectedPart()
+}
+
+// mostConnected returns the tenant whose connections Shed ends although they have no buffers, or "". While logins are refused, that
+// is the one with the most in connection_memory, if it has more than all protected parts together.
+func (s *Server) mostConnected() (tenant string) {
+	if s.Pressure.Level() < pressure.Full {
+		return ""
+	}
+	most := s.partOfMemory(protectedShare)()
+	for mountpoint := range s.Tenants.All() {
+		if n := s.connectionMemory.UsedIn(mountpoint); n > most {
+			tenant, most = mountpoint, n
+		}
+	}
+	return tenant
+}
+
+// withoutSmallTenants removes the holders of tenants that are within their protectedPart, unless they are stalled. The
 // memory is then elsewhere, for example in the store, and their clients must not pay for that.
 func (s *Server) withoutSmallTenants(list []holder) []holder {
 	tenants, held := s.Tenants.All(), map[mqtt.Principal]int64{}
@@ -223,7 +250,7 @@ func (s *Server) withoutSmallTenants(list []holder) []holder {
 	for _, h := range list {
 		held[h.party] += int64(h.bytes)
 	}
-	part := s.partOfMemory(protectedShare)() / int64(len(tenants))
+	part := s.protectedPart()
 	return slices.DeleteFunc(list, func(h holder) bool {
 		return !h.stalled && held[h.party] <= part && tenants[h.party.Identity().Mountpoint] != nil
 	})
@@ -232,7 +259,7 @@ func (s *Server) withoutSmallTenants(list []holder) []holder {
 // ShedExcess ends the largest connections of each party (ledger.Ledger.Party) until they have freed its bytes in excess, which it
 // changes. Called without any lock.
 func (s *Server) ShedExcess(now time.Time, excess map[mqtt.Principal]int64) {
-	for _, h := range rank(s.holders(now)) {
+	for _, h := range rank(s.holders(now, "")) {
 		if excess[h.party] > 0 {
 			excess[h.party] -= int64(h.bytes)
 			h.conn.shed(now, "memory is short, and the connections of this tenant or user hold more than their share of memory_limit")
@@ -256,8 +283,8 @@ func rank(list []holder) []holder {
 	return list
 }
 
-// holders returns the connections that hold a significant amount of memory.
-func (s *Server) holders(now time.Time) (list []holder) {
+// holders returns the connections that hold a significant amount of memory, and all those of a tenant ("" = none) with their footprints.
+func (s *Server) holders(now time.Time, tenant string) (list []holder) {
 	parts := s.partials.all()
 	add := func(c *Conn, owner mqtt.Principal, p partial, n int, stuck bool) { // n includes the bytes of p; called with the lock held
 		if n < minHeld || c.ended {
@@ -272,6 +299,9 @@ func (s *Server) holders(now time.Time) (list []holder) {
 	}
 	s.Registry.EachLocked(func(cl *registry.Client) {
 		if c, n, stuck := connectionMemory(cl, now); c != nil {
+			if tenant != "" && c.info.Key.Mountpoint == tenant {
+				n = max(minHeld, n+int(c.footprint()))
+			}
 			add(c, registry.Payer(c.info), parts[c], n, stuck)
 			delete(parts, c)
 		}

@@ -307,6 +307,44 @@ func TestShedSparesSmallTenants(t *testing.T) {
 	})
 }
 
+// TestMemoryOutsideTheLedger: if memory is full for an unknown reason, a tenant with little still logs in, and the one with many
+// connections loses some although they are idle.
+func TestMemoryOutsideTheLedger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit, few, many = 4 << 20, 10, 200
+		b := withMemory(t, limit)
+		shed := func() int64 {
+			b.Server.Shed(time.Now(), pressure.Shortage{Stopped: limit / 20, Any: limit / 20})
+			synctest.Wait()
+			return b.Metrics.ConnectionsShed.Count()
+		}
+		connect := func(from, to int) (accepted int) {
+			for i := from; i < to; i++ {
+				if _, ack := b.TryConnect(clean(fmt.Sprint(i))); ack != nil && ack.Code == mqtt.Success {
+					accepted++
+				}
+			}
+			return accepted
+		}
+		b.Pressure.SetUsed(limit)
+		if accepted, closed := connect(0, few), shed(); accepted != few || closed != 0 {
+			t.Fatalf("of %d clients of a small tenant, %d are accepted and %d closed", few, accepted, closed)
+		}
+		if n := connect(few, many); n == 0 || n == many-few {
+			t.Errorf("%d of %d further clients are accepted, want those within a 16th of the limit", n, many-few)
+		}
+		b.Pressure.SetUsed(limit / 100 * 96)
+		connect(many, 2*many)
+		if n := shed(); n != 0 {
+			t.Errorf("%d idle connections are closed although logins are possible", n)
+		}
+		b.Pressure.SetUsed(limit)
+		if n := shed(); n == 0 || n > many/2 {
+			t.Errorf("%d idle connections are closed, want enough for a 20th of the limit", n)
+		}
+	})
+}
+
 // TestQueueMoveWaitsForCommits: it writes as much as a publisher, so it pauses like one.
 func TestQueueMoveWaitsForCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
