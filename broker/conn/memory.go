@@ -191,9 +191,9 @@ const lenience = 8
 
 // Shed ends connections because memory is short: first those that make no progress, then others.
 // Tenants and users that hold most in all their connections together come first, and of their connections the
-// largest. It reports whether it has ended any, or is going to. Called without any lock.
+// largest. While logins are refused, idle ones of a tenant come last. It reports whether it has ended any, or is going to. Called without any lock.
 func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
-	list := rank(s.withoutSmallTenants(s.holders(now, s.mostConnected())))
+	list := rank(s.withoutSmallTenants(s.holders(now)))
 	freed := int64(0)
 	for _, h := range list {
 		if h.stalled && freed < x.Stopped {
@@ -207,11 +207,14 @@ func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
 			ended = h.conn.shed(now, "memory is low, and this client or its user holds the most") || ended
 		}
 	}
+	if freed < x.Any && s.Pressure.Level() >= pressure.Full {
+		ended = s.shedIdle(now, x.Any-freed) || ended
+	}
 	return ended
 }
 
 // The ledger has estimates, and a tenant may find memory that is not in it. The measures against a full memory then must not hit the
-// others. So each tenant has an equal part of memory_limit divided by protectedShare, within which its clients log in and stay connected.
+// others. So each tenant has an equal part of memory_limit divided by protectedShare, within which its clients log in, and stay connected unless they stall.
 const protectedShare = 16
 
 // protectedPart returns that part in bytes.
@@ -219,25 +222,45 @@ func (s *Server) protectedPart() int64 {
 	return s.partOfMemory(protectedShare)() / int64(max(1, len(s.Tenants.All())))
 }
 
+// protectedExcess is the divisor of memory_limit for the use beyond it from which no tenant logs in: one may only look small.
+const protectedExcess = 10
+
 // hasMemoryForLogin reports whether the use of memory permits a login to a mountpoint.
 func (s *Server) hasMemoryForLogin(mountpoint string) bool {
-	return s.Pressure.Level() < pressure.Full ||
-		s.Tenants.Of(mountpoint) != nil && s.ledger.TenantMemory().UsedIn(mountpoint) < s.protectedPart()
+	if s.Pressure.Level() < pressure.Full {
+		return true
+	}
+	used, limit := s.Pressure.Memory()
+	return used < limit+limit/protectedExcess && s.Tenants.Of(mountpoint) != nil && s.ledger.TenantMemory().UsedIn(mountpoint) < s.protectedPart()
 }
 
-// mostConnected returns the tenant whose connections Shed ends although they have no buffers, or "". While logins are refused, that
-// is the one with the most in connection_memory, if it has more than all protected parts together.
-func (s *Server) mostConnected() (tenant string) {
-	if s.Pressure.Level() < pressure.Full {
-		return ""
-	}
-	most := s.partOfMemory(protectedShare)()
+// shedIdle ends connections whatever they have buffered, until their footprints add up to bytes. They are those of the tenant with the
+// most in connection_memory, which keeps as much there as all protected parts together.
+func (s *Server) shedIdle(now time.Time, bytes int64) (ended bool) {
+	tenant, most := "", int64(0)
 	for mountpoint := range s.Tenants.All() {
 		if n := s.connectionMemory.UsedIn(mountpoint); n > most {
 			tenant, most = mountpoint, n
 		}
 	}
-	return tenant
+	floor := s.partOfMemory(protectedShare)()
+	if most <= floor {
+		return false
+	}
+	var list []*Conn
+	s.Registry.EachLocked(func(cl *registry.Client) { // the pool also has connections that are closing
+		if c, _ := cl.Connection().(*Conn); c != nil && !c.ended && c.info.Key.Mountpoint == tenant {
+			floor -= c.footprint()
+			if floor < 0 && bytes > 0 {
+				bytes -= c.footprint()
+				list = append(list, c)
+			}
+		}
+	})
+	for _, c := range list {
+		ended = c.shed(now, "memory_limit is reached, and the connections of this tenant need the most") || ended
+	}
+	return ended
 }
 
 // withoutSmallTenants removes the holders of tenants that are within their protectedPart, unless they are stalled. The
@@ -259,7 +282,7 @@ func (s *Server) withoutSmallTenants(list []holder) []holder {
 // ShedExcess ends the largest connections of each party (ledger.Ledger.Party) until they have freed its bytes in excess, which it
 // changes. Called without any lock.
 func (s *Server) ShedExcess(now time.Time, excess map[mqtt.Principal]int64) {
-	for _, h := range rank(s.holders(now, "")) {
+	for _, h := range rank(s.holders(now)) {
 		if excess[h.party] > 0 {
 			excess[h.party] -= int64(h.bytes)
 			h.conn.shed(now, "memory is short, and the connections of this tenant or user hold more than their share of memory_limit")
@@ -283,8 +306,8 @@ func rank(list []holder) []holder {
 	return list
 }
 
-// holders returns the connections that hold a significant amount of memory, and all those of a tenant ("" = none) with their footprints.
-func (s *Server) holders(now time.Time, tenant string) (list []holder) {
+// holders returns the connections that hold a significant amount of memory.
+func (s *Server) holders(now time.Time) (list []holder) {
 	parts := s.partials.all()
 	add := func(c *Conn, owner mqtt.Principal, p partial, n int, stuck bool) { // n includes the bytes of p; called with the lock held
 		if n < minHeld || c.ended {
@@ -299,9 +322,6 @@ func (s *Server) holders(now time.Time, tenant string) (list []holder) {
 	}
 	s.Registry.EachLocked(func(cl *registry.Client) {
 		if c, n, stuck := connectionMemory(cl, now); c != nil {
-			if tenant != "" && c.info.Key.Mountpoint == tenant {
-				n = max(minHeld, n+int(c.footprint()))
-			}
 			add(c, registry.Payer(c.info), parts[c], n, stuck)
 			delete(parts, c)
 		}

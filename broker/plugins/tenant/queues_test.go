@@ -326,6 +326,10 @@ func TestMemoryOutsideTheLedger(t *testing.T) {
 			}
 			return accepted
 		}
+		b.Pressure.SetUsed(limit / 10 * 12)
+		if connect(0, 1) != 0 {
+			t.Error("a client is accepted far above the limit")
+		}
 		b.Pressure.SetUsed(limit)
 		if accepted, closed := connect(0, few), shed(); accepted != few || closed != 0 {
 			t.Fatalf("of %d clients of a small tenant, %d are accepted and %d closed", few, accepted, closed)
@@ -339,8 +343,14 @@ func TestMemoryOutsideTheLedger(t *testing.T) {
 			t.Errorf("%d idle connections are closed although logins are possible", n)
 		}
 		b.Pressure.SetUsed(limit)
-		if n := shed(); n == 0 || n > many/2 {
+		if n := shed(); n == 0 || n > many*3/5 {
 			t.Errorf("%d idle connections are closed, want enough for a 20th of the limit", n)
+		}
+		for range 10 {
+			shed()
+		}
+		if n := b.Server.Connections("acme") - b.Tenants.Of("acme").Lingering.Load(); n < many/2 || n > many*3/4 {
+			t.Errorf("%d connections are left, want those within a 16th of the limit", n)
 		}
 	})
 }

@@ -15,7 +15,7 @@ const (
 	// recordCost is the work for a TLS record in addition to its bytes, and frameByteCost for a byte of WebSocket input that is no data.
 	recordCost    = 64
 	frameByteCost = 8
-	// dataCredit is the work that a byte of application data in a TLS record pays for, so that ordinary clients never wait.
+	// dataCredit is the work that a byte of application data in a TLS record pays for. Records with 30 bytes or more never wait.
 	dataCredit = 4
 )
 

@@ -136,7 +136,7 @@ type Listener struct {
 	certs  *certLoader      // nil without TLS
 	guard  *portguard.Guard // nil without Spec.Guard
 	live   atomic.Pointer[settings]
-	turns  timeslice.Group // of its WebSockets and large handshakes
+	turns  timeslice.Group // of large handshakes, and see framing
 	lanes  sync.Map        // of *Gate, by portguard.Entry.Owner
 
 	handshakes sync.WaitGroup // one per member of pending

@@ -185,6 +185,15 @@ func TestTLS_LimitsInputWithoutData(t *testing.T) {
 	if n, err := io.Copy(io.Discard, &handshakeConn{Conn: near}); !errors.Is(err, errNoData) || n > 2*maxWithoutData {
 		t.Errorf("%v after %d bytes", err, n)
 	}
+
+	var in input
+	padded := append([]byte{23, 3, 3, 64, 0}, data[:maxRecord]...)
+	if in.count(padded); in.check() != nil {
+		t.Error("one padded record is refused")
+	}
+	if in.count(padded); !errors.Is(in.check(), errNoData) {
+		t.Error("a second one is accepted")
+	}
 }
 
 // TestTLS_ReadsNoPartOfALaterRecord: crypto/tls would enlarge its buffer for a record that begins far from its start.

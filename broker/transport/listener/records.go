@@ -73,8 +73,8 @@ type tlsConn struct {
 
 // Limits of what a client sends after the handshake.
 const (
-	// maxWithoutData is how many bytes of complete records may come without application data. A key update with padding fits. crypto/tls
-	// would buffer up to 256 kB of a handshake message.
+	// maxWithoutData is about how many bytes may come without application data, unless they are one record, such as a padded key
+	// update. crypto/tls would buffer up to 256 kB of a handshake message.
 	maxWithoutData = 6 << 10
 	// readAhead is how many bytes are read when a record begins. The input buffer of crypto/tls doubles if a record does not fit behind
 	// the earlier ones, and never shrinks. This keeps it at 40 kB instead of 72.
@@ -95,6 +95,7 @@ type input struct {
 	others  int32 // records without application data
 	bytes   int32 // since the last application data
 	records int32 // that are complete, and have not yielded data
+	inARow  uint8 // records without data since the last with data, counted up to 2
 	// Of the present record:
 	header uint8  // bytes that have come of its header
 	length uint16 // bytes of its body that are missing, once the header is complete
@@ -132,7 +133,7 @@ func (in *input) readLimit() int {
 func (in *input) forget() { in.bytes, in.records = 0, 0 }
 
 // delivered is called when crypto/tls has returned application data. That is from one record.
-func (in *input) delivered() { in.bytes, in.records = 0, max(0, in.records-1) }
+func (in *input) delivered() { in.bytes, in.inARow, in.records = 0, 0, max(0, in.records-1) }
 
 // check returns errNoData, errOtherRecords or nil. It is called when crypto/tls reads, and so has processed all complete records.
 func (in *input) check() error {
@@ -142,9 +143,10 @@ func (in *input) check() error {
 	if now := time.Now().Unix(); now != in.second {
 		in.second, in.others = now, 0
 	}
+	in.inARow = uint8(min(2, int32(in.inARow)+in.records))
 	in.others, in.records = in.others+in.records, 0
 	switch {
-	case in.bytes > maxWithoutData:
+	case in.bytes > maxWithoutData && in.inARow > 1:
 		return errNoData
 	case in.others > maxOtherRecords:
 		return errOtherRecords

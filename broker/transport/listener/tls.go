@@ -105,7 +105,7 @@ func (e *handshake) handshakeTLS(s *tlsState) error {
 	e.conn = &tlsConn{Conn: c, below: from, size: min(s.recordSize, requestedRecordSize(from.hello, state.Version))}
 	*from = handshakeConn{Conn: from.Conn, input: from.input} // the rest would use memory for the life of the connection
 	from.input.forget()
-	if e.listener.guard == nil { // a guarded port reads all input in a time slice
+	if e.listener.guard == nil { // a guarded port has its own time slices
 		from.framing.turns = &e.listener.turns
 	}
 	e.peer.Since = time.Now()
