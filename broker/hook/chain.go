@@ -385,7 +385,7 @@ func (c *Chain) AuthOnPublish(ctx context.Context, q *Publish) (Verdict, *Publis
 	answers, changed := NewAnswers(q), make(changers, 0, 2)
 	for i := range c.authOnPublish {
 		e := &c.authOnPublish[i]
-		if answers.stale {
+		if answers.stale && !(e.rules && *answers.changes == PublishResult{Payload: answers.changes.Payload}) { // an ACL needs no copy for the payload
 			q = answers.Request()
 		}
 		if e.topics != nil && !e.topics(q.Message.Topic) {

@@ -415,11 +415,18 @@ var diskResources = []resource{
 	{name: "delayed messages that grow when they are due", exhaust: func(x *tenant) bool {
 		c := x.client()
 		x.check(c.publish("spBv1.0/g/NBIRTH/n", protobuf(2, string(protobuf(1, string(noise[:900_000])))+"\x10\x01"), false))
-		for i := range 2000 {
-			x.check(c.publish(fmt.Sprintf("$delayed/%d/spBv1.0/g/NDATA/n", 5+i%40), protobuf(2, "\x10\x01"), false))
-			time.Sleep(time.Millisecond) // a burst would find no memory for the metric's name
+		for round := range 5 { // on a slow disk, many messages find no memory for the metric's name, and stay small
+			for i := range 2000 {
+				if c.publish(fmt.Sprintf("$delayed/%d/spBv1.0/g/NDATA/n", 5+i%40), protobuf(2, "\x10\x01"), false) != nil {
+					return true
+				}
+				time.Sleep(time.Millisecond)
+			}
+			if !timetest.Until(50*time.Second, func() bool { return x.counted("delayed_published") == 2000*(round+1) }) {
+				return true
+			}
 		}
-		return !timetest.Until(50*time.Second, func() bool { return x.counted("delayed_published") == 2000 })
+		return false
 	}, set: append(deadSink("spBv1.0/+/NDATA/+"), "sparkplug.enabled=on", "sink.s.max_bytes=9GB")},
 	{name: "clean members of a share group", exhaust: func(x *tenant) bool {
 		away, err := x.connect(packet.Connect{SessionExpiry: 3600})
