@@ -116,14 +116,20 @@ func (s *Server) hasFeed(topics []hook.Topic) bool {
 }
 
 // RequiredFilters returns the topic filters for which a client needs permission to keep a subscription to a feed. It
-// returns nil for any other subscription.
-func (s *Server) RequiredFilters(c *hook.Client, filter string) []string {
+// returns nil for any other subscription, and if the feed does not know it. forbidden says that the feed itself refuses the client.
+func (s *Server) RequiredFilters(c *hook.Client, filter string) (filters []string, forbidden bool) {
 	feed := s.feedOf(filter)
 	if feed == nil {
-		return nil
+		return nil, false
 	}
-	filters, _ := feed.Resolve(&FeedRequest{Client: c, Subscription: mqtt.Subscription{Filter: filter}, Resumed: true})
-	return filters
+	filters, err := feed.Resolve(&FeedRequest{Client: c, Subscription: mqtt.Subscription{Filter: filter}, Resumed: true})
+	return filters, isForbidden(err)
+}
+
+// isForbidden reports whether an error of a feed says that the client lacks a permission.
+func isForbidden(err error) bool {
+	e, is := errors.AsType[*FeedError](err)
+	return is && e.Code == mqtt.NotAuthorized
 }
 
 // maySubscribeWithFeeds is MaySubscribe for a request of which some topics are for feeds.
@@ -182,7 +188,7 @@ func (s *Server) mayReadFeed(ctx context.Context, chain *hook.Chain, q *hook.Sub
 	sub.QoS = min(sub.QoS, mqtt.AtLeastOnce)
 	filters, err := feed.Resolve(&FeedRequest{Client: q.Client, Subscription: *sub, Properties: q.Properties.User, Resumed: q.Again})
 	switch {
-	case err != nil && q.Again:
+	case err != nil && q.Again && !isForbidden(err):
 		return hook.Accept
 	case err != nil:
 		return feedRefusal(err)

@@ -3,7 +3,6 @@ package conn
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"time"
@@ -53,6 +52,8 @@ type feeding struct {
 	wake   chan struct{} // capacity 1; for the goroutine
 
 	reader   FeedReader // nil while none is open
+	filters  []string   // for which reader was authorized
+	outdated bool       // its feed has changed since, so it is to be closed
 	held     bool       // SUBACK has not been sent
 	wantRoom bool       // the goroutine waits until the client can take more
 	moved    bool       // the position may have changed since it was stored
@@ -156,6 +157,11 @@ func (fs *feedings) Answered(number uint64, code mqtt.ReasonCode) bool {
 // stop ends a subscription. Its messages in flight stay.
 func (fs *feedings) stop(f *feeding) {
 	f.cancel()
+	fs.recall(f)
+}
+
+// recall returns the unsent messages of a subscription to its feed.
+func (fs *feedings) recall(f *feeding) {
 	for _, o := range f.waiting {
 		fs.finish(f, o.message, FeedResult{Outcome: FeedUnsent})
 	}
@@ -180,6 +186,7 @@ func (fs *feedings) save() {
 // openedFeeds are the results of Feed.Open for one SUBSCRIBE.
 type openedFeeds struct {
 	readers map[string]FeedReader // by filter, until a subscription takes them
+	filters map[string][]string   // likewise, see feeding.filters; missing if the reader is outdated
 	errs    map[string]error      // by filter as sent
 	reason  string                // for SUBACK
 }
@@ -204,20 +211,12 @@ func (c *Conn) resolveFeeds(q *hook.Subscribe) (needed map[string][]string) {
 	return needed
 }
 
-// outdatedReader is a reader for another definition of its feed than the one that was authorized. It fails, so that the subscription is
-// authorized again, and continues at its position.
-type outdatedReader struct{ FeedReader }
-
-func (outdatedReader) Next(context.Context, int) ([]FeedMessage, error) {
-	return nil, errors.New("its definition has just changed")
-}
-
 // openFeeds opens readers for the new subscriptions to feeds among the topics of q, and refuses those that fail. authorized is the result of
 // resolveFeeds from before the plugins were asked. Called on a worker, without the lock.
 func (c *Conn) openFeeds(q *hook.Subscribe, authorized map[string][]string) openedFeeds {
 	ctx, cancel := context.WithTimeout(context.Background(), feedOpenTimeout)
 	defer cancel()
-	o := openedFeeds{readers: map[string]FeedReader{}, errs: map[string]error{}}
+	o := openedFeeds{readers: map[string]FeedReader{}, filters: map[string][]string{}, errs: map[string]error{}}
 	for i := range q.Topics {
 		t := &q.Topics[i]
 		sub, feed := t.Subscription, c.srv.feedOf(t.Subscription.Filter)
@@ -238,8 +237,8 @@ func (c *Conn) openFeeds(q *hook.Subscribe, authorized map[string][]string) open
 			t.Code, o.errs[t.Filter], o.reason = v.SubscribeCode(), err, cmp.Or(o.reason, v.ReasonString)
 			continue
 		}
-		if now, _ := feed.Resolve(request); !slices.Equal(now, authorized[sub.Filter]) {
-			r = outdatedReader{r}
+		if now, _ := feed.Resolve(request); slices.Equal(now, authorized[sub.Filter]) {
+			o.filters[sub.Filter] = now
 		}
 		o.readers[sub.Filter] = r
 	}
@@ -259,7 +258,8 @@ func (c *Conn) addFeeding(cl *registry.Client, sub mqtt.Subscription, set *chang
 		cl.Session().SetFeedPosition(sub.Filter, r.Position())
 	}
 	if f := c.startFeeding(cl, sub, r); f != nil {
-		f.held, set.feedings = true, append(set.feedings, f)
+		filters, current := set.feeds.filters[sub.Filter]
+		f.held, f.filters, f.outdated, set.feedings = true, filters, !current, append(set.feedings, f)
 	} else if r != nil {
 		set.feeds.readers[sub.Filter] = r
 	}
@@ -465,7 +465,7 @@ func (c *Conn) pullFeed(f *feeding, r FeedReader) {
 		offers := c.decideFed(f.ctx, page, qos)
 		cl := c.lock()
 		f.waiting, f.moved = offers, true
-		if f.ctx.Err() != nil {
+		if f.ctx.Err() != nil || f.outdated {
 			for _, o := range offers {
 				r.Done(o.message, FeedResult{Outcome: FeedUnsent})
 			}
@@ -476,16 +476,18 @@ func (c *Conn) pullFeed(f *feeding, r FeedReader) {
 	}
 }
 
-// awaitFeedRoom waits until the client can take more messages of a subscription. It returns 0 if that has ended.
+// awaitFeedRoom waits until the client can take more messages of a subscription. It returns 0 if that has ended, or its reader
+// is to be closed.
 func (c *Conn) awaitFeedRoom(f *feeding) (room int, qos mqtt.QoS) {
 	for {
 		cl := c.lock()
-		if f.ctx.Err() == nil {
+		over := f.ctx.Err() != nil || f.outdated
+		if !over {
 			room, qos = c.feedRoom(f), min(f.sub.QoS, mqtt.AtLeastOnce)
 		}
-		f.wantRoom = room == 0
+		f.wantRoom = room == 0 && !over
 		c.unlock(cl)
-		if room > 0 {
+		if room > 0 || over {
 			return room, qos
 		}
 		select {

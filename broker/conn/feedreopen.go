@@ -101,6 +101,9 @@ func (c *Conn) reopenFeed(f *feeding) (FeedReader, hook.Verdict) {
 	}
 	filters, err := feed.Resolve(request)
 	if err != nil {
+		if isForbidden(err) {
+			c.srv.GrantsChanged(c.info.Key) // removes the subscription
+		}
 		return nil, feedRefusal(err)
 	}
 	q := &hook.Subscribe{Client: c.info, Again: true}
@@ -122,6 +125,31 @@ func (c *Conn) reopenFeed(f *feeding) (FeedReader, hook.Verdict) {
 	}
 	cl = c.lock()
 	defer c.unlock(cl)
-	f.reader, f.moved, f.suspended = r, true, false
+	f.reader, f.filters, f.outdated, f.moved, f.suspended = r, filters, false, true, false
 	return r, hook.Accept
+}
+
+// RecallOutdatedFeeds closes the readers whose feeds have changed since they were opened, and takes back their unsent messages. A check
+// of permissions sees only the present definition of a feed, and so says nothing about those. Called without the lock.
+func (c *Conn) RecallOutdatedFeeds() {
+	open := map[*feeding]string{}
+	cl := c.lock()
+	if fs := c.feedings(); fs != nil {
+		for _, f := range fs.active {
+			if f.reader != nil && !f.outdated {
+				open[f] = f.sub.Filter
+			}
+		}
+	}
+	c.unlock(cl)
+	for f, filter := range open {
+		now, _ := c.srv.RequiredFilters(c.info, filter)
+		cl := c.lock()
+		if f.ctx.Err() == nil && !slices.Equal(now, f.filters) {
+			f.outdated = true
+			c.feedings().recall(f)
+			f.signal()
+		}
+		c.unlock(cl)
+	}
 }

@@ -143,6 +143,7 @@ func (c *Conn) reauthorize(backoff *retry.Backoff) {
 		c.srv.RecheckAdmission(c.client.Load())
 	}
 	decided := admitted && c.srv.Reauthorize(c.info, true)
+	c.RecallOutdatedFeeds()
 	cl := c.lock()
 	switch {
 	case c.ended:
@@ -239,8 +240,12 @@ func (s *Server) askRules(c *hook.Client, t hook.Topic, rewritten bool) hook.Dec
 	if s.feedOf(t.Subscription.Filter) == nil {
 		return chain.RulesOnSubscribe(c, t, rewritten)
 	}
+	filters, forbidden := s.RequiredFilters(c, t.Subscription.Filter)
+	if forbidden {
+		return hook.Deny
+	}
 	all := hook.OK
-	for _, t.Filter = range s.RequiredFilters(c, t.Subscription.Filter) {
+	for _, t.Filter = range filters {
 		t.Subscription.Filter = t.Filter
 		if d := chain.RulesOnSubscribe(c, t, false); d != hook.OK && all != hook.Deny {
 			all = d

@@ -14,7 +14,8 @@ import (
 type Feed interface {
 	// Resolve validates a subscription, and returns the topic filters for which the client needs permission. The broker asks
 	// auth_on_subscribe about these instead of the subscription's filter: at SUBSCRIBE, for explain, before each later
-	// Open, and when permissions change. It must not block. A *conn.FeedError gives SUBACK its reason code.
+	// Open, and when permissions change. It must not block. A *conn.FeedError gives SUBACK its reason code. With
+	// mqtt.NotAuthorized it also removes an existing subscription; after other errors that is suspended.
 	Resolve(r *conn.FeedRequest) (filters []string, err error)
 	// Open returns the reader of one subscription on one connection. It may block briefly; ctx is for this call only.
 	//
@@ -73,8 +74,11 @@ type feedRevocation struct {
 
 // Subscription implements hook.Revocation.
 func (r feedRevocation) Subscription(c *hook.Client, filter string) bool {
-	return r.Revocation.Subscription(c, filter) ||
-		slices.ContainsFunc(r.server.RequiredFilters(c, filter), func(f string) bool { return r.Revocation.Subscription(c, f) })
+	if r.Revocation.Subscription(c, filter) {
+		return true
+	}
+	filters, forbidden := r.server.RequiredFilters(c, filter)
+	return forbidden || slices.ContainsFunc(filters, func(f string) bool { return r.Revocation.Subscription(c, f) })
 }
 
 // Describe implements hook.Described.

@@ -155,6 +155,12 @@ func (b *Broker) reauthorizeAs(ctx context.Context, c *registry.Client, info *re
 			b.Server.Chain().OnTopicUnsubscribed(key, []string{sent})
 		}
 	}
+	c.Lock()
+	online, _ := c.Connection().(*conn.Conn)
+	c.Unlock()
+	if online != nil {
+		online.RecallOutdatedFeeds()
+	}
 	return changed, decided, errors.Join(err, b.dropRefused(ctx, c, refused))
 }
 

@@ -27,7 +27,7 @@ const incompleteTrailer = "X-LuneMQ-Incomplete"
 // stream writes a continuous answer. Lines are sent as text to clients that accept plain text, and
 // otherwise as one JSON object per line: {"type":"text",...}. A file is sent as bytes, with its
 // name in Content-Disposition and its final error in a trailer. The stream ends when the client
-// disconnects or Serve ends. A continuous answer also ends once the API key is no longer valid.
+// disconnects, Serve ends, or the API key is no longer valid.
 func (o Options) stream(w http.ResponseWriter, r *http.Request, s admin.Stream, format admin.Format) {
 	h := w.Header()
 	h.Set("Cache-Control", "no-store")
@@ -53,7 +53,7 @@ func (o Options) stream(w http.ResponseWriter, r *http.Request, s admin.Stream, 
 		h.Set("Content-Type", "application/x-ndjson")
 		out.write = func(w io.Writer, p []byte) error { return admin.WriteJSON(w, admin.Text(p)) }
 	}
-	if s.File == "" && hasKey(r) {
+	if hasKey(r) {
 		out.permitted = func() error { return o.checkAgain(r) }
 	}
 	_ = out.control.SetReadDeadline(time.Time{}) // otherwise its expiry would look like a disconnect of the client

@@ -134,10 +134,15 @@ func TestCommand_KeyDeletedDuringAWait(t *testing.T) {
 
 // TestStream_KeyDeleted: a stream sends nothing more once its API key is deleted.
 func TestStream_KeyDeleted(t *testing.T) {
+	t.Run("lines", func(t *testing.T) { testStreamKeyDeleted(t, "") })
+	t.Run("file", func(t *testing.T) { testStreamKeyDeleted(t, "-") })
+}
+
+func testStreamKeyDeleted(t *testing.T, file string) {
 	var n int
 	o := fixture(t, &n)
 	err := o.Registry.Add(admin.Command{Path: "lines", Doc: "d", Run: func(context.Context, *admin.Call) (admin.Result, error) {
-		return admin.Stream{Run: func(_ context.Context, w io.Writer) error {
+		return admin.Stream{File: file, Run: func(_ context.Context, w io.Writer) error {
 			if _, err := io.WriteString(w, "before"); err != nil {
 				t.Error(err)
 			}

@@ -219,6 +219,22 @@ func TestRulesOnTopicsHold(t *testing.T) {
 		b.Set()
 		brokertest.Eventually(t, func() bool { return metricValue(b, "stream_readers") == 0 })
 	})
+	t.Run("revoked after other topics", func(t *testing.T) {
+		b := start(t, brokertest.Options{})
+		publish(t, connect(b, "pub"), "a/1=sent", "a/2=waiting")
+		c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true, ReceiveMaximum: 1})
+		subscribe(c, "$stream/s@earliest")
+		sent := brokertest.Next[*packet.Publish](c)
+		b.Set("stream.s.topic=b/#")
+		file := filepath.Join(t.TempDir(), "acl")
+		if err := os.WriteFile(file, []byte("topic b/#\ntopic read $stream/#\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		b.Set("acl.acl_file=" + file)
+		c.Send(&packet.Puback{Ack: packet.Ack{PacketID: sent.PacketID}})
+		publish(t, connect(b, "pub"), "b/1=new")
+		expect(t, c, "b/1=new")
+	})
 	t.Run("other topics", func(t *testing.T) {
 		b := start(t, brokertest.Options{ACL: "topic a/#\ntopic write b/#\ntopic read $stream/#"})
 		c := connect(b, "c")

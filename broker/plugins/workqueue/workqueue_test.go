@@ -266,6 +266,9 @@ func TestAnACLThatGrantsAllSubscriptionsStillProtectsJobs(t *testing.T) {
 		r.publish("2")
 		w.Silent(10 * time.Second)
 		r.counts(counts{Waiting: 1, Completed: 1})
+		if sessions := r.Admin("session show --topic"); strings.Contains(sessions, "$queue/q") {
+			t.Errorf("the subscription stays: %s", sessions)
+		}
 	})
 }
 
