@@ -95,6 +95,12 @@ func (c *Conn) recheckPermissions() {
 	}
 }
 
+// Recheck implements registry.Attachment.
+func (c *Conn) Recheck() {
+	c.epoch = unchecked
+	c.SyncFilter(c.client.Load())
+}
+
 // checkedAt notes that a subscription was authorized at an epoch that may have passed. Called with the lock held.
 func (c *Conn) checkedAt(epoch uint32) {
 	if c.epoch != unchecked {

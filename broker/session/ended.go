@@ -100,13 +100,28 @@ func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, rev
 	if sub.ShareName != "" && !l.Shared {
 		l.Shared, changed = true, true
 	}
+	return s.addEnded(e) || changed
+}
+
+// NoteStray precedes a message for a subscription that has ended, and that the session may have forgotten since. The message then needs a
+// permission for its topic. It reports whether the session record must be stored again, and the client's permissions be checked.
+func (s *State) NoteStray(now time.Time, it *mqtt.Queued) (changed bool) {
+	l := ensure(&s.ended)
+	l.revokedAt = now // keeps the list until the message is queued
+	known := slices.ContainsFunc(l.List, func(e endedSubscription) bool { return delivers(e.subscription(), it) })
+	return !known && s.addEnded(endedSubscription{Sent: it.Message.Topic, QoS: it.Delivery.QoS})
+}
+
+// addEnded adds or replaces an entry of s.ended, which must exist.
+func (s *State) addEnded(e endedSubscription) (changed bool) {
+	l := s.ended
 	had := len(l.List)
 	full := !l.Overflow && l.bytes()+e.bytes() > maxEndedBytes
-	l.List = slices.DeleteFunc(l.List, func(x endedSubscription) bool { return x.Sent == sent || full && !s.MayHold(x.subscription()) })
+	l.List = slices.DeleteFunc(l.List, func(x endedSubscription) bool { return x.Sent == e.Sent || full && !s.MayHold(x.subscription()) })
 	if l.bytes()+e.bytes() > maxEndedBytes {
 		first := !l.Overflow && !e.ByHook // what a hook has granted stands
 		l.Overflow = l.Overflow || first
-		return changed || first || len(l.List) < had
+		return first || len(l.List) < had
 	}
 	l.List = append(l.List, e)
 	return true

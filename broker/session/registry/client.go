@@ -33,6 +33,8 @@ type Attachment interface {
 	Buffered(size func(payload []byte) int) int
 	// Pending returns the bytes of output that are not written yet.
 	Pending() int
+	// Recheck has the client's permissions checked before its next message.
+	Recheck()
 	// Ending reports whether the connection has ended, and is about to leave the client.
 	Ending() bool
 	// Readiness returns how soon the client can be sent a message: mqtt.Full or higher.

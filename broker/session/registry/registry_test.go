@@ -52,6 +52,7 @@ func (d *fakeConn) Deliver(time.Time, mqtt.Queued, bool, *store.Batch) bool   { 
 func (d *fakeConn) Idle(func()) bool                                          { return true }
 func (d *fakeConn) Joined(*Client)                                            {}
 func (d *fakeConn) Ending() bool                                              { return false }
+func (d *fakeConn) Recheck()                                                  {}
 func (d *fakeConn) Pending() int                                              { return 0 }
 func (d *fakeConn) Buffered(func([]byte) int) int                             { return 0 }
 func (d *fakeConn) OverShare() bool                                           { return false }

@@ -311,7 +311,7 @@ func (m *Migrator) deliverOrPass(now time.Time, client string, p forwardHeader, 
 	var to membership.Node
 	taken := false
 	how := p.delivery(d)
-	flush, found := m.node.Registry.Migrations().DeliverForwarded(now, format.ParseSession(client), msg, how, b, func(wanted bool) (bool, func()) {
+	flush, found := m.node.Registry.Migrations().DeliverForwarded(now, format.ParseSession(client), msg, how, p.operator, b, func(wanted bool) (bool, func()) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		to, taken = m.takeForwarded(client, c, wanted || due)
