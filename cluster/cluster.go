@@ -78,6 +78,9 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	p.WaitingWill, p.AddReceived = b.Server.WaitingWill, b.Pressure.AddReceived
 	p.InTenantTurn, p.ExceedsFanout, p.MemoryPool = b.Server.InTenantTurn, b.Server.ExceedsFanout, b.Node.MemoryPool
 	p.Spans = b.Server.Spans
+	if p.Replication.Failover > 0 {
+		b.Ledger.ExpectFailovers()
+	}
 	n := local.New(p)
 	c = &Cluster{node: n}
 	if c.table, err = table.Open(n); err != nil {

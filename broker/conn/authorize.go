@@ -11,6 +11,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -35,7 +36,7 @@ func (s *Server) MayConnect(d *Listener, c *hook.Client) hook.Verdict {
 	if !d.InProcess && s.IsReserved(c.Key) {
 		return reservedID
 	}
-	if !s.hasMemoryForLogin(c.Key.Mountpoint) {
+	if s.Pressure.Level() >= pressure.Full && !s.Protects(c.Key.Mountpoint) {
 		return hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage, Reason: "memory_limit is nearly reached"}
 	}
 	if err := s.permits(packet.TypeConnect); err != nil {

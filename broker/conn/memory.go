@@ -214,7 +214,7 @@ func (s *Server) Shed(now time.Time, x pressure.Shortage) (ended bool) {
 }
 
 // The ledger has estimates, and a tenant may find memory that is not in it. The measures against a full memory then must not hit the
-// others. So each tenant has an equal part of memory_limit divided by protectedShare, within which its clients log in, and stay connected unless they stall.
+// others. So each tenant has an equal part of memory_limit divided by protectedShare, within which its clients log in, retain messages, and stay connected unless they stall.
 const protectedShare = 16
 
 // protectedPart returns that part in bytes.
@@ -222,14 +222,11 @@ func (s *Server) protectedPart() int64 {
 	return s.partOfMemory(protectedShare)() / int64(max(1, len(s.Tenants.All())))
 }
 
-// protectedExcess is the divisor of memory_limit for the use beyond it from which no tenant logs in: one may only look small.
+// protectedExcess is the divisor of memory_limit for the use beyond it from which no tenant is protected: one may only look small.
 const protectedExcess = 10
 
-// hasMemoryForLogin reports whether the use of memory permits a login to a mountpoint.
-func (s *Server) hasMemoryForLogin(mountpoint string) bool {
-	if s.Pressure.Level() < pressure.Full {
-		return true
-	}
+// Protects reports whether a mountpoint is a tenant within its protectedPart, and so is served although memory is nearly full.
+func (s *Server) Protects(mountpoint string) bool {
 	used, limit := s.Pressure.Memory()
 	return used < limit+limit/protectedExcess && s.Tenants.Of(mountpoint) != nil && s.ledger.TenantMemory().UsedIn(mountpoint) < s.protectedPart()
 }

@@ -214,6 +214,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	clustered := func() bool { return p.failedOver || p.Shared != nil && p.Shared.Clustered() }
 	b.Ledger.MaxMemory = func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().Memory }
 	b.Ledger.TotalMaxMemory = b.Tenants.TotalMaxMemory
+	b.Ledger.Hosted, b.Ledger.Protected = b.Failovers.tenantMemory, func(mountpoint string) bool { return b.Server.Protects(mountpoint) }
 	b.Ledger.LimitTenants(func() int64 {
 		_, limit := p.Pressure.Memory()
 		if clustered() {

@@ -112,6 +112,14 @@ func (f *Failovers) all() []*Broker {
 	return f.list
 }
 
+// tenantMemory implements ledger.Ledger.Hosted.
+func (f *Failovers) tenantMemory(mountpoint string) (bytes int64) {
+	for _, b := range f.all() {
+		bytes += b.Ledger.TenantMemory().UsedIn(mountpoint)
+	}
+	return bytes
+}
+
 // sum adds up a value over the host and the brokers that have failed over to it.
 func (f *Failovers) sum(value func(*Broker) int64) int64 {
 	n := value(f.host)

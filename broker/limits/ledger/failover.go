@@ -16,6 +16,30 @@ func (l *Ledger) SetAbsentNodes(n int) {
 	l.absent.Store(int64(n))
 }
 
+// ExpectFailovers records that another node can fail over to this machine, and bring as much again of each tenant.
+func (l *Ledger) ExpectFailovers() { l.failovers.Store(true) }
+
+// SafeMemory returns how much of TenantMemory the tenants can have without taking the room for a failover, in bytes. It is 0 without a limit.
+func (l *Ledger) SafeMemory() int64 {
+	room := quota.Room(0, l.tenantMemory.Capacity())
+	if l.failovers.Load() {
+		return room / 2
+	}
+	return room
+}
+
+// memoryOf is the Budget.TenantLimit of TenantMemory: MaxMemory, or else SafeMemory if failovers are expected.
+func (l *Ledger) memoryOf(mountpoint string) int64 {
+	limit := int64(-1)
+	if l.MaxMemory != nil {
+		limit = l.MaxMemory(mountpoint)
+	}
+	if limit < 0 && l.failovers.Load() && l.isTenant(mountpoint) && l.tenantMemory.Capacity() > 0 {
+		return l.SafeMemory()
+	}
+	return limit
+}
+
 // AbsentNodes returns the number of SetAbsentNodes.
 func (l *Ledger) AbsentNodes() int64 { return l.absent.Load() }
 
@@ -42,8 +66,12 @@ func (p *Pool) raised(mountpoint string, limit int64) int64 {
 	}
 	nodes := 1 + max(p.ledger.absent.Load(), p.inherited[mountpoint])
 	all := min(limit, plenty/nodes) * nodes
-	if nodes > 1 && p == p.ledger.tenantMemory {
-		return min(all, p.guaranteeing(limit))
+	if nodes == 1 || p != p.ledger.tenantMemory {
+		return all
+	}
+	all = min(all, p.guaranteeing(limit))
+	if p.ledger.Hosted != nil { // that part of the quota is in use on this machine already
+		return max(limit, all-p.ledger.Hosted(mountpoint))
 	}
 	return all
 }

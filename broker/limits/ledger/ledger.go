@@ -61,6 +61,10 @@ type Ledger struct {
 	MaxMemory func(mountpoint string) int64
 	// TotalMaxMemory returns the sum of MaxMemory for the tenants that have one. The same rules apply.
 	TotalMaxMemory func() int64
+	// Hosted returns what a tenant has in the TenantMemory of the nodes that have failed over to this machine. The same rules apply.
+	Hosted func(mountpoint string) int64
+	// Protected reports whether a tenant holds so little that Budget.Free of a memory pool does not apply to it. The same rules apply.
+	Protected func(mountpoint string) bool
 	// DiskRoom returns the bytes that CheckDisk divides, for a tenant or for others; negative = no shares apply. The rules of
 	// IsTenant hold for it too.
 	DiskRoom func(tenant bool) int64
@@ -69,6 +73,7 @@ type Ledger struct {
 	ShortDisk func() (free, minFree int64)
 
 	absent       atomic.Int64 // see SetAbsentNodes
+	failovers    atomic.Bool  // see ExpectFailovers
 	aside        atomic.Int64 // see SetAside
 	tenantMemory *Pool
 	replicated   *Pool // see LimitReplicated
@@ -159,6 +164,9 @@ func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 	}
 	if b.Free != nil && free < 0 {
 		free = b.Free()
+		if protected := p.ledger.Protected; free >= 0 && b.Resource == Memory && protected != nil && protected(mountpoint) {
+			free = -1
+		}
 	}
 	if free < 0 || free > plenty {
 		free = plenty

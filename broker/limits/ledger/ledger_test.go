@@ -229,6 +229,22 @@ func TestMaxMemory_FailoverLeavesTheGuaranteeOfOthers(t *testing.T) {
 	}
 }
 
+// TestMaxMemory_LeavesRoomForAFailover: a tenant without a limit never has more on a machine than it could have on a single node.
+func TestMaxMemory_LeavesRoomForAFailover(t *testing.T) {
+	var hosted int64
+	l := &Ledger{IsTenant: func(string) bool { return true }, Hosted: func(string) int64 { return hosted }}
+	l.LimitTenants(func() int64 { return 512 << 20 })
+	l.ExpectFailovers()
+	all := l.TenantMemory()
+	for _, x := range []struct{ absent, hosted, want int64 }{{0, 0, 45}, {1, 45, 45}, {1, 20, 70}, {1, 0, 90}} { // in percent
+		l.SetAbsentNodes(int(x.absent))
+		hosted = all.Capacity() / 100 * x.hosted
+		if got := (all.RoomIn("a", 0) + 1<<10) * 100 / all.Capacity(); got != x.want {
+			t.Errorf("%+v: got %d", x, got)
+		}
+	}
+}
+
 func TestMaxMemory_OnALargeMachine(t *testing.T) {
 	limit := int64(32 << 20)
 	l := &Ledger{IsTenant: func(string) bool { return true }, MaxMemory: func(string) int64 { return limit }}

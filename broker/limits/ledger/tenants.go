@@ -34,7 +34,7 @@ const (
 // LimitTenants opens the pool TenantMemory. limit returns memory_limit in bytes, 0 = unlimited. It must be called before
 // the first charge.
 func (l *Ledger) LimitTenants(limit func() int64) {
-	l.tenantMemory = l.Pool(Budget{Name: "tenant_memory", Resource: Memory, Separate: true, Migrates: true, TenantLimit: l.MaxMemory, Limit: func() int64 {
+	l.tenantMemory = l.Pool(Budget{Name: "tenant_memory", Resource: Memory, Separate: true, Migrates: true, TenantLimit: l.memoryOf, Limit: func() int64 {
 		n := limit()
 		n -= min(brokerBytes, max(n/2, n-smallRest))
 		return (n - min(l.aside.Load(), n/2)) / 3 * 2 // the last third is for garbage and the default mountpoint

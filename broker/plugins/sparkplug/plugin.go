@@ -102,7 +102,7 @@ func (p *plugin) Birth(mountpoint string, t sparkplug.Topic) *sparkplug.Birth {
 		return nil
 	}
 	key := place{mountpoint, m.Topic}
-	if x := p.cache.get(key); bytes.Equal(x.payload, m.Payload) {
+	if x := p.cache.get(key); bytes.Equal(x.payload, m.Payload) && (x.retry.IsZero() || time.Now().Before(x.retry)) {
 		return x.birth
 	}
 	hold, size := p.cache.pool.Hold(ledger.Payer(mountpoint, m.Owner)), int64(300+len(key.topic)+len(m.Payload))
@@ -110,9 +110,11 @@ func (p *plugin) Birth(mountpoint string, t sparkplug.Topic) *sparkplug.Birth {
 	if budget(size) != nil {
 		return nil
 	}
+	began := time.Now()
 	birth, err := sparkplug.ParseBirth(m.Payload, budget)
-	if errors.Is(err, errBusy) { // the next message tries again
-		hold.Close()
+	if errors.Is(err, errBusy) { // a later message tries again
+		hold.Release(hold.Size() - size)
+		p.cache.put(key, parsed{payload: m.Payload, memory: hold, retry: time.Now().Add(retryPause * time.Since(began))})
 		return nil
 	}
 	if err != nil {
@@ -123,7 +125,7 @@ func (p *plugin) Birth(mountpoint string, t sparkplug.Topic) *sparkplug.Birth {
 			"remedy", "divide its metrics among several devices, or raise memory_limit")
 	}
 	hold.Charge(size + int64(birth.Size()) - hold.Size())
-	p.cache.put(key, parsed{m.Payload, birth, hold})
+	p.cache.put(key, parsed{payload: m.Payload, birth: birth, memory: hold})
 	return birth
 }
 
@@ -161,7 +163,11 @@ type parsed struct {
 	payload []byte
 	birth   *sparkplug.Birth
 	memory  *ledger.Hold
+	retry   time.Time // of the next attempt, if there was no memory for birth; otherwise zero
 }
+
+// retryPause is the time until parsed.retry, in multiples of what the attempt has taken. Each message may ask for the birth.
+const retryPause = 20
 
 func (c *cache) get(key place) parsed {
 	c.mu.RLock()

@@ -334,6 +334,10 @@ func TestMemoryOutsideTheLedger(t *testing.T) {
 		if accepted, closed := connect(0, few), shed(); accepted != few || closed != 0 {
 			t.Fatalf("of %d clients of a small tenant, %d are accepted and %d closed", few, accepted, closed)
 		}
+		p, _ := b.Connect(clean("p"))
+		if code := p.Publish(packet.Publish{Topic: "t", Payload: []byte("x"), QoS: mqtt.AtLeastOnce, Retain: true}); code.IsError() {
+			t.Errorf("its retained message gets %v", code)
+		}
 		if n := connect(few, many); n == 0 || n == many-few {
 			t.Errorf("%d of %d further clients are accepted, want those within a 16th of the limit", n, many-few)
 		}

@@ -157,18 +157,23 @@ func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.F
 	return slices.Concat(list, examinePinned(host, cfg), examineMemory(host))
 }
 
-// examineMemory reports a memory_limit that leaves no room for the minimum amounts that every tenant gets. host may be nil.
-func examineMemory(host *broker.Host) []diagnose.Finding {
-	if host == nil || len(host.Tenants().All()) == 0 {
+// examineMemory reports a memory_limit that leaves no room for the minimum amounts that every tenant gets, or for their max_memory. host may be nil.
+func examineMemory(host *broker.Host) (list []diagnose.Finding) {
+	if host == nil || len(host.Tenants().All()) == 0 || host.MemoryLimit() == 0 {
 		return nil
 	}
-	least := int64(256 << 20)
+	warn := func(what, text, remedy string) {
+		list = append(list, diagnose.Finding{Check: "tenants", What: what, State: diagnose.Warning, Text: text, Remedy: remedy})
+	}
+	least, risk := int64(256<<20), "it is not guaranteed"
 	if host.Ledger().ReplicatedMemory() != nil { // a cluster
-		least *= 2
+		least, risk = 2*least, risk+", and a failover may exceed memory_limit"
 	}
-	if limit := host.MemoryLimit(); limit == 0 || limit >= least {
-		return nil
+	if host.MemoryLimit() < least {
+		warn("memory_limit", "one tenant can use up this memory, and the others are then refused too", fmt.Sprintf("raise memory_limit to %dMB or more", least>>20))
 	}
-	return []diagnose.Finding{{Check: "tenants", What: "memory_limit", State: diagnose.Warning,
-		Text: "one tenant can use up this memory, and the others are then refused too", Remedy: fmt.Sprintf("raise memory_limit to %dMB or more", least>>20)}}
+	if sum, safe := host.Tenants().TotalMaxMemory(), host.Ledger().SafeMemory(); sum > safe {
+		warn("max_memory", fmt.Sprintf("the tenants have %d MB together, so %s", sum>>20, risk), fmt.Sprintf("lower the sum to %d MB, or raise memory_limit", safe>>20))
+	}
+	return list
 }
