@@ -36,7 +36,7 @@ func (s *Server) MayConnect(d *Listener, c *hook.Client) hook.Verdict {
 	if !d.InProcess && s.IsReserved(c.Key) {
 		return reservedID
 	}
-	if s.Pressure.Level() >= pressure.Full && !s.Protects(c.Key.Mountpoint) {
+	if s.Pressure.Level() >= pressure.Full && !s.Protects(c.Key.Mountpoint, d.connectionBytes()) {
 		return hook.Verdict{Decision: hook.Deny, Outage: hook.MemoryOutage, Reason: "memory_limit is nearly reached"}
 	}
 	if err := s.permits(packet.TypeConnect); err != nil {

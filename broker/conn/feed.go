@@ -85,7 +85,7 @@ const (
 	FeedRefused                         // PUBACK had an error code
 	FeedSkipped                         // it is not for this client
 	FeedAbandoned                       // it was sent, and the connection ended before PUBACK
-	FeedUnsent                          // the subscription or the connection ended before it was sent
+	FeedUnsent                          // the subscription or the connection ended before it was sent, or the reader is outdated
 )
 
 // SetFeeds replaces the feeds. The keys are prefixes of topic filters that begin with "$". The caller must not change

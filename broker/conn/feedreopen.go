@@ -129,7 +129,7 @@ func (c *Conn) reopenFeed(f *feeding) (FeedReader, hook.Verdict) {
 	return r, hook.Accept
 }
 
-// RecallOutdatedFeeds closes the readers whose feeds have changed since they were opened, and takes back their unsent messages. A check
+// RecallOutdatedFeeds takes back the unsent messages of readers whose feeds have changed since they were opened, and has them replaced. A check
 // of permissions sees only the present definition of a feed, and so says nothing about those. Called without the lock.
 func (c *Conn) RecallOutdatedFeeds() {
 	open := map[*feeding]string{}

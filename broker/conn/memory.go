@@ -225,10 +225,11 @@ func (s *Server) protectedPart() int64 {
 // protectedExcess is the divisor of memory_limit for the use beyond it from which no tenant is protected: one may only look small.
 const protectedExcess = 10
 
-// Protects reports whether a mountpoint is a tenant within its protectedPart, and so is served although memory is nearly full.
-func (s *Server) Protects(mountpoint string) bool {
+// Protects reports whether a mountpoint is a tenant that stays within its protectedPart with so many more bytes. It is then served
+// although memory is nearly full.
+func (s *Server) Protects(mountpoint string, more int64) bool {
 	used, limit := s.Pressure.Memory()
-	return used < limit+limit/protectedExcess && s.Tenants.Of(mountpoint) != nil && s.ledger.TenantMemory().UsedIn(mountpoint) < s.protectedPart()
+	return used < limit+limit/protectedExcess && s.Tenants.Of(mountpoint) != nil && s.ledger.TenantMemory().UsedIn(mountpoint)+more < s.protectedPart()
 }
 
 // shedIdle ends connections whatever they have buffered, until their footprints add up to bytes. They are those of the tenant with the

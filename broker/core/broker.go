@@ -214,7 +214,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	clustered := func() bool { return p.failedOver || p.Shared != nil && p.Shared.Clustered() }
 	b.Ledger.MaxMemory = func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().Memory }
 	b.Ledger.TotalMaxMemory = b.Tenants.TotalMaxMemory
-	b.Ledger.Hosted, b.Ledger.Protected = b.Failovers.tenantMemory, func(mountpoint string) bool { return b.Server.Protects(mountpoint) }
+	b.Ledger.Hosted = b.Failovers.tenantMemory
 	b.Ledger.LimitTenants(func() int64 {
 		_, limit := p.Pressure.Memory()
 		if clustered() {
@@ -230,7 +230,9 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		chain = b.chain.Load
 	}
 	b.Router = router.New(b.Metrics, cfg.Sessions.Overlapping == "each", p.Pressure.MaxRetained)
-	b.Router.Retained().ChargeTo(b.Ledger, p.Pressure.RoomForRetained, func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().RetainedBytes })
+	b.Router.Retained().ChargeTo(b.Ledger, ledger.Budget{Free: p.Pressure.RoomForRetained,
+		Exempt:      func(mountpoint string, n int64) bool { return b.Server.Protects(mountpoint, n) },
+		TenantLimit: func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().RetainedBytes }})
 	b.drops = &dropLog{log: p.Log.With("area", "clients"), peer: b.peerOf}
 	b.Server = &conn.Server{Router: b.Router, Store: p.Store, StoreReader: p.Store, Metrics: b.Metrics, Log: p.Log.With("area", "clients"),
 		Settings: &b.settings, Chain: chain, Pressure: p.Pressure, Tenants: b.Tenants, Reauthorize: b.reauthorizeClient,

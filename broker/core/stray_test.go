@@ -22,10 +22,14 @@ func TestLateForwardedMessageNeedsPermission(t *testing.T) {
 				c.Close()
 			}
 			synctest.Wait()
-			for _, topic := range []string{"secret/1", "open/1"} {
+			for _, topic := range []string{"secret/1", "secret/shared", "open/1"} {
 				var batch store.Batch
+				d := mqtt.Delivery{QoS: 1}
+				if topic == "secret/shared" {
+					d.Share = &mqtt.Share{Name: "g", Filter: "secret/+"}
+				}
 				flush, _ := b.Registry.Migrations().DeliverForwarded(time.Now(), mqtt.SessionKey{ClientID: "c"}, &mqtt.Message{Topic: topic, QoS: 1},
-					mqtt.Delivery{QoS: 1}, false, &batch, func(bool) (bool, func()) { return true, nil })
+					d, false, &batch, func(bool) (bool, func()) { return true, nil })
 				batch.Submit(b.Store, func(error) {})
 				if flush != nil {
 					flush.Flush(time.Now())

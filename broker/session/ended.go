@@ -104,12 +104,16 @@ func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, rev
 }
 
 // NoteStray precedes a message for a subscription that has ended, and that the session may have forgotten since. The message then needs a
-// permission for its topic. It reports whether the session record must be stored again, and the client's permissions be checked.
+// permission for its topic, or for its share group. It reports whether the session record must be stored again, and the client's permissions be checked.
 func (s *State) NoteStray(now time.Time, it *mqtt.Queued) (changed bool) {
 	l := ensure(&s.ended)
 	l.revokedAt = now // keeps the list until the message is queued
 	known := slices.ContainsFunc(l.List, func(e endedSubscription) bool { return delivers(e.subscription(), it) })
-	return !known && s.addEnded(endedSubscription{Sent: it.Message.Topic, QoS: it.Delivery.QoS})
+	e := endedSubscription{Sent: it.Message.Topic, QoS: it.Delivery.QoS}
+	if g := it.Delivery.Share; g != nil {
+		e.Sent, l.Shared = topic.Join(g.Name, g.Filter), true
+	}
+	return !known && s.addEnded(e)
 }
 
 // addEnded adds or replaces an entry of s.ended, which must exist.

@@ -27,7 +27,7 @@ var (
 		Command: "query SELECT client_id, queue_bytes FROM queues ORDER BY queue_bytes DESC LIMIT 10"})
 
 	MemorySevere = declare(Entry{Text: "memory_severe", Number: 13, Severity: Critical,
-		Help:    "The broker uses over 90 % of memory_limit. It throttles publishers and stops retaining messages; from 97 % it refuses new clients, except those of small tenants. Clears after 30 s below 85 %.",
+		Help:    "The broker uses over 90 % of memory_limit. It throttles publishers and stops retaining messages; from 97 % it refuses new clients. Small tenants are only throttled. Clears after 30 s below 85 %.",
 		Remedy:  "find out why the clients with the largest queues are not reading, delete their sessions, or raise memory_limit",
 		Command: "query SELECT client_id, queue_bytes FROM queues ORDER BY queue_bytes DESC LIMIT 10"})
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"mime"
 	"net/http"
@@ -54,7 +55,13 @@ func (o Options) stream(w http.ResponseWriter, r *http.Request, s admin.Stream, 
 		out.write = func(w io.Writer, p []byte) error { return admin.WriteJSON(w, admin.Text(p)) }
 	}
 	if hasKey(r) {
-		out.permitted = func() error { return o.checkAgain(r) }
+		out.permitted = func() error {
+			err := o.checkAgain(r)
+			if err != nil && s.File != "" {
+				return fmt.Errorf("%w: %w", admin.ErrIncomplete, err)
+			}
+			return err
+		}
 	}
 	_ = out.control.SetReadDeadline(time.Time{}) // otherwise its expiry would look like a disconnect of the client
 	if _, err := out.Write(nil); err != nil {

@@ -156,8 +156,11 @@ func testStreamKeyDeleted(t *testing.T, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := do(New(o), http.MethodGet, "/api/v1/lines", "x-api-key", "good").Body.String()
-	if !strings.Contains(got, "before") || strings.Contains(got, "after") {
+	w := do(New(o), http.MethodGet, "/api/v1/lines", "x-api-key", "good")
+	if file != "" && w.Header().Get(http.TrailerPrefix+incompleteTrailer) == "" {
+		t.Error("the file looks complete")
+	}
+	if got := w.Body.String(); !strings.Contains(got, "before") || strings.Contains(got, "after") {
 		t.Errorf("got %s", got)
 	}
 }

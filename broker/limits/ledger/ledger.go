@@ -40,6 +40,8 @@ type Budget struct {
 	Limit func() int64
 	// Free returns what is left of a resource that others use too, such as the disk; negative = plenty.
 	Free func() int64
+	// Exempt reports whether a mountpoint may have n more regardless of Free.
+	Exempt func(mountpoint string, n int64) bool
 	// TenantLimit returns the limit that the operator has set for a mountpoint; negative = none.
 	TenantLimit func(mountpoint string) int64
 	// Bursts is set if charges come in bursts and end soon, so that they would not fit into what a greedy tenant leaves. Each tenant
@@ -57,14 +59,12 @@ type Budget struct {
 type Ledger struct {
 	// IsTenant reports whether a mountpoint is a tenant. It must not block. Set it before the first use; it may be nil.
 	IsTenant func(mountpoint string) bool
-	// MaxMemory is the Budget.TenantLimit of TenantMemory. Set it before LimitTenants; it may be nil.
+	// MaxMemory returns a tenant's max_memory, its limit in TenantMemory; negative = none. Set it before LimitTenants; it may be nil.
 	MaxMemory func(mountpoint string) int64
 	// TotalMaxMemory returns the sum of MaxMemory for the tenants that have one. The same rules apply.
 	TotalMaxMemory func() int64
 	// Hosted returns what a tenant has in the TenantMemory of the nodes that have failed over to this machine. The same rules apply.
 	Hosted func(mountpoint string) int64
-	// Protected reports whether a tenant holds so little that Budget.Free of a memory pool does not apply to it. The same rules apply.
-	Protected func(mountpoint string) bool
 	// DiskRoom returns the bytes that CheckDisk divides, for a tenant or for others; negative = no shares apply. The rules of
 	// IsTenant hold for it too.
 	DiskRoom func(tenant bool) int64
@@ -110,7 +110,7 @@ func (l *Ledger) Pools() []*Pool {
 }
 
 // Pool has the charges against one budget. Safe for concurrent use; under its lock only those of Ledger.TenantMemory and
-// Ledger.ReplicatedMemory are taken.
+// Ledger.ReplicatedMemory are taken, and those of Ledger.Hosted.
 type Pool struct {
 	ledger     *Ledger
 	budget     atomic.Pointer[Budget]
@@ -164,7 +164,7 @@ func (p *Pool) admit(who mqtt.Principal, n, free int64, charge bool) error {
 	}
 	if b.Free != nil && free < 0 {
 		free = b.Free()
-		if protected := p.ledger.Protected; free >= 0 && b.Resource == Memory && protected != nil && protected(mountpoint) {
+		if free >= 0 && b.Exempt != nil && b.Exempt(mountpoint, n) {
 			free = -1
 		}
 	}

@@ -33,6 +33,8 @@ type plugin struct {
 	host  *broker.Host
 	node  atomic.Pointer[broker.Node] // the machine's own; nil while the setting is off
 	cache cache
+	// pauses has the time.Time until which no birth of a mountpoint is parsed, because there was no memory for the last one.
+	pauses sync.Map
 
 	births, deaths, malformed, undefined metric.Counter
 }
@@ -91,6 +93,9 @@ func (p *plugin) death(now time.Time, m *mqtt.Message) []byte {
 	return payload
 }
 
+// retryPause is the length of one of plugin.pauses, in multiples of what the failed attempt has taken. Each message may ask for a birth.
+const retryPause = 10
+
 // Birth implements sparkplug.Births.
 func (p *plugin) Birth(mountpoint string, t sparkplug.Topic) *sparkplug.Birth {
 	n := p.node.Load()
@@ -102,19 +107,23 @@ func (p *plugin) Birth(mountpoint string, t sparkplug.Topic) *sparkplug.Birth {
 		return nil
 	}
 	key := place{mountpoint, m.Topic}
-	if x := p.cache.get(key); bytes.Equal(x.payload, m.Payload) && (x.retry.IsZero() || time.Now().Before(x.retry)) {
+	if x := p.cache.get(key); bytes.Equal(x.payload, m.Payload) {
 		return x.birth
 	}
+	began := time.Now()
+	if until, paused := p.pauses.Load(mountpoint); paused && began.Before(until.(time.Time)) {
+		return nil
+	}
+	p.pauses.Delete(mountpoint)
 	hold, size := p.cache.pool.Hold(ledger.Payer(mountpoint, m.Owner)), int64(300+len(key.topic)+len(m.Payload))
 	budget := p.cache.budget(hold)
 	if budget(size) != nil {
 		return nil
 	}
-	began := time.Now()
 	birth, err := sparkplug.ParseBirth(m.Payload, budget)
 	if errors.Is(err, errBusy) { // a later message tries again
-		hold.Release(hold.Size() - size)
-		p.cache.put(key, parsed{payload: m.Payload, memory: hold, retry: time.Now().Add(retryPause * time.Since(began))})
+		hold.Close()
+		p.pauses.Store(mountpoint, time.Now().Add(retryPause*time.Since(began)))
 		return nil
 	}
 	if err != nil {
@@ -125,7 +134,7 @@ func (p *plugin) Birth(mountpoint string, t sparkplug.Topic) *sparkplug.Birth {
 			"remedy", "divide its metrics among several devices, or raise memory_limit")
 	}
 	hold.Charge(size + int64(birth.Size()) - hold.Size())
-	p.cache.put(key, parsed{payload: m.Payload, birth: birth, memory: hold})
+	p.cache.put(key, parsed{m.Payload, birth, hold})
 	return birth
 }
 
@@ -163,11 +172,7 @@ type parsed struct {
 	payload []byte
 	birth   *sparkplug.Birth
 	memory  *ledger.Hold
-	retry   time.Time // of the next attempt, if there was no memory for birth; otherwise zero
 }
-
-// retryPause is the time until parsed.retry, in multiples of what the attempt has taken. Each message may ask for the birth.
-const retryPause = 20
 
 func (c *cache) get(key place) parsed {
 	c.mu.RLock()

@@ -483,3 +483,23 @@ func TestWills_WaitForCommits(t *testing.T) {
 		receiver.Take()
 	})
 }
+
+// TestDoctorAddsUpMaxMemory: where a node can fail over, the limits must fit twice, including those that tenants have by default.
+func TestDoctorAddsUpMaxMemory(t *testing.T) {
+	p := tenant.Plugin()
+	b := brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{p}, Pressure: pressure.NewFixed(0, 1<<30)})
+	expect := func(want bool) {
+		t.Helper()
+		if got := fmt.Sprint(p.(broker.Examiner).Examine(t.Context(), b.Host.Config())); strings.Contains(got, "max_memory") != want {
+			t.Errorf("got %s", got)
+		}
+	}
+	says(t, b, "tenant add mountpoint=acme max_memory=300MB", "Done")
+	says(t, b, "tenant add mountpoint=beta", "Done")
+	expect(false)
+	b.Ledger.ExpectFailovers()
+	says(t, b, "tenant set mountpoint=acme max_memory=100MB", "Done")
+	expect(true)
+	says(t, b, "tenant set mountpoint=beta max_memory=100MB", "Done")
+	expect(false)
+}

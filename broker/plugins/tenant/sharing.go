@@ -165,15 +165,20 @@ func examineMemory(host *broker.Host) (list []diagnose.Finding) {
 	warn := func(what, text, remedy string) {
 		list = append(list, diagnose.Finding{Check: "tenants", What: what, State: diagnose.Warning, Text: text, Remedy: remedy})
 	}
-	least, risk := int64(256<<20), "it is not guaranteed"
+	least, risk := int64(256<<20), "their amounts are not guaranteed"
 	if host.Ledger().ReplicatedMemory() != nil { // a cluster
 		least, risk = 2*least, risk+", and a failover may exceed memory_limit"
 	}
 	if host.MemoryLimit() < least {
 		warn("memory_limit", "one tenant can use up this memory, and the others are then refused too", fmt.Sprintf("raise memory_limit to %dMB or more", least>>20))
 	}
-	if sum, safe := host.Tenants().TotalMaxMemory(), host.Ledger().SafeMemory(); sum > safe {
-		warn("max_memory", fmt.Sprintf("the tenants have %d MB together, so %s", sum>>20, risk), fmt.Sprintf("lower the sum to %d MB, or raise memory_limit", safe>>20))
+	sum, safe := int64(0), host.Ledger().SafeMemory()
+	for mountpoint := range host.Tenants().All() {
+		sum += max(0, host.Ledger().TenantMemory().Budget().TenantLimit(mountpoint))
+	}
+	if sum > safe {
+		warn("max_memory", fmt.Sprintf("the tenants may use %d MB together, so %s", sum>>20, risk),
+			fmt.Sprintf("give each a max_memory, with a sum of at most %d MB, or raise memory_limit", safe>>20))
 	}
 	return list
 }

@@ -33,16 +33,17 @@ func (s *Store) refusesTopicLocked(sp *space, m *mqtt.Message) error {
 	return nil
 }
 
-// ChargeTo makes the store charge its messages to a ledger. The functions are those of ledger.Budget. The store must be
+// ChargeTo makes the store charge its messages to a ledger. b has further limits; its name and size are set here. The store must be
 // empty and not in use.
-func (s *Store) ChargeTo(l *ledger.Ledger, free func() int64, tenantLimit func(mountpoint string) int64) {
-	s.pool = l.Pool(ledger.Budget{Name: "retained", Resource: ledger.Memory, LongLived: true, Free: free, TenantLimit: tenantLimit, Limit: func() int64 {
+func (s *Store) ChargeTo(l *ledger.Ledger, b ledger.Budget) {
+	b.Name, b.Resource, b.LongLived = "retained", ledger.Memory, true
+	b.Limit = func() int64 {
 		if s.limit == nil {
 			return 0
 		}
 		return s.limit()
-	}}).Replicated()
-	s.ledger = l
+	}
+	s.pool, s.ledger = l.Pool(b).Replicated(), l
 	l.CountOnDisk(s.pool)
 }
 

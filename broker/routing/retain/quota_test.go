@@ -87,7 +87,7 @@ func TestRoom_TenantLeavesMemoryAndDisk(t *testing.T) {
 	const limit = 100_000
 	for _, resource := range []ledger.Resource{ledger.Memory, ledger.Disk} {
 		s, l := New(), &ledger.Ledger{IsTenant: func(string) bool { return true }}
-		if s.ChargeTo(l, nil, nil); resource == ledger.Memory {
+		if s.ChargeTo(l, ledger.Budget{}); resource == ledger.Memory {
 			s.Limit(func() int64 { return limit })
 		} else {
 			l.DiskRoom = func(bool) int64 { return max(0, limit-s.pool.Used()) }

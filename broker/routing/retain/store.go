@@ -135,7 +135,7 @@ func (sp *space) ascend(from string, f func(*entry) bool) {
 // New returns an empty store.
 func New() *Store {
 	s := &Store{unnamed: space{round: 1}}
-	s.ChargeTo(new(ledger.Ledger), nil, nil)
+	s.ChargeTo(new(ledger.Ledger), ledger.Budget{})
 	return s
 }
 

@@ -420,7 +420,7 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 			v.r.Metrics.DeliveriesMade.Inc(1)
 			return
 		}
-		if !wanted && !moved && d.Share == nil && c.st.NoteStray(now, &mqtt.Queued{Message: m, Delivery: d}) {
+		if !wanted && !moved && c.st.NoteStray(now, &mqtt.Queued{Message: m, Delivery: d}) {
 			c.StoreRecord()
 			if c.online {
 				c.conn.Recheck()
