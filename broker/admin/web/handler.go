@@ -178,10 +178,11 @@ func (o Options) guard(module string, mode Mode, h http.Handler) http.Handler {
 			case known != nil:
 				protect(known)
 				if isProbe(module, r) || o.allow(w, known) {
+					check := func() error { return o.checkAgain(known) }
 					if known.ContentLength != 0 { // it is a copy of r
-						known.Body = checkedBody{known.Body, func() error { return o.checkAgain(known) }}
+						known.Body = checkedBody{known.Body, check}
 					}
-					h.ServeHTTP(w, known)
+					h.ServeHTTP(w, known.WithContext(context.WithValue(known.Context(), checkKey{}, check)))
 				}
 			case o.allow(w, r):
 				w.Header().Set("WWW-Authenticate", `Basic realm="LuneMQ"`)
@@ -248,6 +249,18 @@ func (b checkedBody) Read(p []byte) (int, error) {
 		}
 	}
 	return n, err
+}
+
+// checkKey is the context key for the function that CheckKey calls.
+type checkKey struct{}
+
+// CheckKey returns an error if the API key that has authorized a request is no longer valid for it. A handler that has waited calls it
+// before it answers with data. It returns nil for a request that needed no key.
+func CheckKey(r *http.Request) error {
+	if check, ok := r.Context().Value(checkKey{}).(func() error); ok {
+		return check()
+	}
+	return nil
 }
 
 // scopeKey is the context key for the scope with which an API key has authorized a request.

@@ -164,3 +164,18 @@ func testStreamKeyDeleted(t *testing.T, file string) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestCheckKey(t *testing.T) {
+	o := fixture(t, new(int))
+	var before, after error
+	o.Routes = func(Options) []Route {
+		return []Route{{Module: "mgmt", Pattern: "/wait", Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			before = CheckKey(r)
+			_, _ = o.Keys.(*admin.Keys).Delete(t.Context(), "good", "")
+			after = CheckKey(r)
+		})}}
+	}
+	if do(New(o), http.MethodGet, "/wait", "x-api-key", "good"); before != nil || after == nil {
+		t.Errorf("got %v before the deletion, and %v after it", before, after)
+	}
+}

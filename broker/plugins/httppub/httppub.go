@@ -170,7 +170,11 @@ func (p *plugin) publish(w http.ResponseWriter, body *requestBody, own listener.
 		return nil, refuse(http.StatusBadRequest, "the client in the body differs from the one that was authenticated; "+credentialsFirst)
 	}
 	if awaits {
-		return p.request(r.Context(), body, q, cfg.MaxTimeout)
+		response, err := p.request(r.Context(), body, q, cfg.MaxTimeout)
+		if revoked := web.CheckKey(r); revoked != nil {
+			return nil, refuse(http.StatusUnauthorized, revoked.Error())
+		}
+		return response, err
 	}
 	deliveries, err := client.Publish(r.Context(), q.message)
 	return map[string]any{"result": "ok", "copies": deliveries}, err
