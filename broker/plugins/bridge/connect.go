@@ -179,9 +179,18 @@ func (b *bridge) dial(ctx context.Context, open func(ctx context.Context, networ
 		}
 		nc = framed
 	}
-	w := newWire(nc, mqtt.Version(s.Version))
+	w := b.newWire(nc, mqtt.Version(s.Version))
 	w.maxPacket = maxHeader // until there is a place for messages
 	return w, nil
+}
+
+// newWire returns a wire for one of the bridge's connections.
+func (b *bridge) newWire(nc net.Conn, v mqtt.Version) *wire {
+	w := newWire(nc, v)
+	if b.ofTenant() {
+		w.kept = maxTenantBuffer
+	}
+	return w
 }
 
 // connectLocal connects to a persistent session of the local broker.
@@ -197,7 +206,7 @@ func (r *runner) connectLocal(key mqtt.SessionKey, cleanStart bool) (*wire, *pac
 	if err != nil {
 		return nil, nil, err
 	}
-	w := newWire(nc, mqtt.V5)
+	w := r.newWire(nc, mqtt.V5)
 	ack, err := w.connect(&packet.Connect{Version: mqtt.V5, ClientID: key.ClientID, CleanStart: cleanStart, ReceiveMaximum: maxInFlight,
 		HasSessionExpiry: true, SessionExpiry: neverExpires})
 	if err != nil {

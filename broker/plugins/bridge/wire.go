@@ -29,6 +29,7 @@ type wire struct {
 	// maxPacket is the size in bytes above which next does not keep a packet in memory; 0 = any size.
 	maxPacket int
 	maxQueued int   // bytes of output, see room
+	kept      int   // bytes above which a buffer is freed after its use
 	skipped   bool  // the last PUBLISH was above maxPacket, and lacks its properties and payload
 	invalid   error // why the last PUBLISH lacks its properties; nil = it has them
 	proved    bool  // see proveBrokerID
@@ -50,14 +51,15 @@ type wire struct {
 
 // Limits of a wire.
 const (
-	writeTimeout  = 30 * time.Second
-	answerTimeout = 10 * time.Second // for CONNACK, SUBACK and the TLS handshake
-	maxKeptBuffer = 256 << 10        // larger buffers are freed
+	writeTimeout    = 30 * time.Second
+	answerTimeout   = 10 * time.Second // for CONNACK, SUBACK and the TLS handshake
+	maxKeptBuffer   = 256 << 10        // see wire.kept
+	maxTenantBuffer = 16 << 10         // replaces it for a tenant, whose bridges are charged only for what they are working on
 )
 
 func newWire(nc net.Conn, v mqtt.Version) *wire {
 	w := &wire{nc: nc, dec: packet.Decoder{Version: v}, in: make([]byte, 4096), wake: make(chan struct{}, 1),
-		written: make(chan struct{}, 1), maxQueued: maxBytes / 2}
+		written: make(chan struct{}, 1), maxQueued: maxBytes / 2, kept: maxKeptBuffer}
 	w.lastRead.set()
 	w.lastPing.set()
 	return w
@@ -101,14 +103,11 @@ func (w *wire) next() (packet.Packet, error) {
 		}
 		w.filled = copy(w.in, w.in[w.decoded:w.filled])
 		w.decoded = 0
-		switch {
-		case w.filled == len(w.in):
-			larger := make([]byte, min(2*len(w.in), max(packet.Length(w.in), maxKeptBuffer)))
-			copy(larger, w.in)
-			w.in = larger
-		case w.filled == 0 && len(w.in) > maxKeptBuffer:
-			w.in = make([]byte, maxKeptBuffer)
-			w.dec.Release()
+		w.dec.Release()
+		if needed := max(packet.Length(w.in[:w.filled]), w.kept); w.filled == len(w.in) || len(w.in) > needed {
+			resized := make([]byte, min(2*len(w.in), needed))
+			copy(resized, w.in[:w.filled])
+			w.in = resized
 		}
 		if n, err = w.nc.Read(w.in[w.filled:]); n == 0 && err != nil {
 			return nil, withoutSource(err)
@@ -285,7 +284,7 @@ func (w *wire) flush() error {
 		defer signal(w.written)
 	}
 	w.writing.Store(false)
-	if cap(p) <= maxKeptBuffer {
+	if cap(p) <= w.kept {
 		w.mu.Lock()
 		w.spare = p[:0]
 		w.mu.Unlock()
