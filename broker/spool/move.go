@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -123,6 +124,21 @@ func (s *Set) Empty() (empty, final bool, err error) {
 // Export makes a parcel of any spool, schedule or log, for the one of the same name on another node. It returns nil if there are no
 // committed entries. A transfer has one parcel at a time. No consumer may run.
 func (s *Set) Export(a Address) (*Parcel, error) {
+	if p, err := s.ExportQueues(a); p != nil || err != nil {
+		return p, err
+	}
+	s.moving.Lock()
+	defer s.moving.Unlock()
+	for _, x := range s.allPartitions() {
+		if p, err := x.export(a); p != nil || err != nil {
+			return p, err
+		}
+	}
+	return nil, nil
+}
+
+// ExportQueues is Export without the logs.
+func (s *Set) ExportQueues(a Address) (*Parcel, error) {
 	s.moving.Lock()
 	defer s.moving.Unlock()
 	for _, kind := range [...]byte{kindSchedule, kindSpool} { // delayed messages are the more urgent
@@ -133,11 +149,6 @@ func (s *Set) Export(a Address) (*Parcel, error) {
 			if p, err := s.export(a, target(kind, q.Name()), q.export); p != nil || err != nil {
 				return p, err
 			}
-		}
-	}
-	for _, x := range s.allPartitions() {
-		if p, err := x.export(a); p != nil || err != nil {
-			return p, err
 		}
 	}
 	return nil, nil
@@ -216,6 +227,9 @@ func (s *Set) admit(t Target, entries []Entry, force bool) (q adopter, err error
 	if err == nil && t != "" {
 		q, err = s.openTarget(t)
 	}
+	if err == nil && !t.IsForwarded() {
+		err = s.checkMargin(q, entries)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDeclined, err)
 	}
@@ -223,6 +237,49 @@ func (s *Set) admit(t Target, entries []Entry, force bool) (q adopter, err error
 		return q, q.(*Spool).room(firstMessage(entries))
 	}
 	return q, nil
+}
+
+// checkMargin returns an error if the entries that a tenant brings from a leaving node would take the last of the disk from the others.
+// Without entries it repeats its last error for a while, so that the sender takes its parcel back and makes no further one.
+func (s *Set) checkMargin(q adopter, entries []Entry) error {
+	if !s.ledger.DiskIsShort() {
+		return nil
+	}
+	if x := s.declined.Load(); entries == nil && x != nil && time.Now().Before(x.until) {
+		return x.check()
+	}
+	sizes := map[string]int64{}
+	for _, e := range entries {
+		sizes[e.Message.Mountpoint] += int64(e.Message.Size())
+	}
+	for mountpoint, n := range sizes {
+		var has int64
+		switch q := q.(type) {
+		case *Schedule: // it is shared by all mountpoints
+			has = q.pool.UsedIn(mountpoint)
+		case *Spool:
+			has = q.Stats().Bytes
+		case *Partition:
+			has = q.spool.Stats().Bytes
+		}
+		check := func() error {
+			if err := s.ledger.CheckMove(mountpoint, has, n); err != nil {
+				return fmt.Errorf("the tenant %q: %w", mountpoint, err)
+			}
+			return nil
+		}
+		if err := check(); err != nil {
+			s.declined.Store(&declinedMove{check, time.Now().Add(time.Minute)})
+			return err
+		}
+	}
+	return nil
+}
+
+// declinedMove is the last refusal of Set.checkMargin.
+type declinedMove struct {
+	check func() error
+	until time.Time
 }
 
 // adopter is a Queue or a Partition.

@@ -66,6 +66,7 @@ func (s *Schedule) configure(c ScheduleConfig, downstream func(*mqtt.Message) er
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.limit.Store(c.MaxBytes)
+	s.pool.Reassess()
 	s.stats.MaxBytes = c.MaxBytes
 	if c.Prefix != "" { // a publisher may still be using the previous prefix
 		s.config, s.downstream = c, downstream

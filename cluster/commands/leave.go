@@ -237,6 +237,9 @@ func (c *Commands) mayDepart(ctx context.Context, kill bool) error {
 	return nil
 }
 
+// spoolPatience is how long the spools of a leaving node wait for its sessions. One tenant can prolong that until the timeout.
+const spoolPatience = 2 * time.Second
+
 // empty returns once the other nodes have all sessions, messages and spools of this one, and send it no more.
 func (c *Commands) empty(ctx context.Context, force bool) error {
 	n := c.Node
@@ -254,6 +257,9 @@ func (c *Commands) empty(ctx context.Context, force bool) error {
 		c.Recovery.Reassign(ctx, names, round)
 		c.Recovery.PassOrphans(ctx)
 		why := c.unfinished()
+		if why != "" && time.Since(began) > spoolPatience {
+			c.spools.MoveEarly(ctx)
+		}
 		if why == "" {
 			c.Members.Seal() // not earlier, because plugins may publish while the clients go
 			why = c.flush(ctx, force)

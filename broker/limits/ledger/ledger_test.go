@@ -101,6 +101,22 @@ func TestAbsentNodes(t *testing.T) {
 	}
 }
 
+// TestOverdraft_OnDisk: what a tenant brings from another node leaves the others their room, also if the limit is set later.
+func TestOverdraft_OnDisk(t *testing.T) {
+	for _, limit := range []int64{1000, 0} {
+		l := &Ledger{IsTenant: func(string) bool { return true }}
+		p := l.Pool(Budget{Resource: Disk, Limit: func() int64 { return limit }})
+		p.Charge(Mountpoint("a"), 1700)
+		if limit == 0 {
+			limit = 1000
+			p.Reassess()
+		}
+		if a, b := p.RoomIn("a", 0), p.RoomIn("b", 0); a != 0 || b != 90 {
+			t.Errorf("the tenants have room for %d and %d", a, b)
+		}
+	}
+}
+
 func TestPayer(t *testing.T) {
 	unverified := func(name string) mqtt.Principal {
 		return Payer("a", mqtt.Identity{Mountpoint: "a", Source: mqtt.SourceUnverified, Name: name}.Principal())

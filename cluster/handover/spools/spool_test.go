@@ -335,6 +335,28 @@ func TestSpool_LeaveNeedsANodeWithDiskSpace(t *testing.T) {
 	})
 }
 
+// TestDelayed_DoesNotWaitForAHeldUpLeave: the services of a leaving node are paused, and others decide for how long.
+func TestDelayed_DoesNotWaitForAHeldUpLeave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _ := openWithSink(t, 4, clustertest.Options{})
+		c, pub := scenario.ConnectPair(x, 2, 3)
+		scenario.Reconnect(t, x.Node(4), scenario.Persistent("away")).Subscribe(mqtt.AtLeastOnce, "b")
+		scenario.Converge(x)
+		x.Node(4).Kill()
+		began := time.Now()
+		pub.Publish(packet.Publish{Topic: "b", QoS: mqtt.AtLeastOnce}) // it waits for node 4
+		pub.Publish(packet.Publish{Topic: "$delayed/5/a", Payload: []byte("x"), QoS: mqtt.AtLeastOnce})
+		left := make(chan error)
+		go func() { left <- x.Node(3).Leave() }()
+		if m, took := c.Take(), time.Since(began); m.Topic != "a" || took > 6*time.Second {
+			t.Errorf("%+v after %v", m, took)
+		}
+		if <-left == nil {
+			t.Error("nothing has held up the leave")
+		}
+	})
+}
+
 func TestSpool_StaysWhenANodeRejoinsOrIsRestored(t *testing.T) {
 	for _, restored := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -100,6 +101,15 @@ func (x *Mover) Abort() {
 func (x *Mover) Remaining() int64 {
 	entries, _ := x.set.Backlog()
 	return entries
+}
+
+// MoveEarly moves what the spools and schedules have at present, after Begin. Their services are paused, so that is for a leave that is
+// held up by something else. What fails is left to Move.
+func (x *Mover) MoveEarly(ctx context.Context) {
+	targets := x.targets()
+	if len(targets) > 0 && len(x.unfinished()) == 0 && slices.ContainsFunc(x.set.All(), func(q spool.Queue) bool { return q.Stats().Entries > 0 }) {
+		_, _ = x.send(ctx, targets[0], "", x.set.ExportQueues)
+	}
 }
 
 // sealBelow is the backlog in bytes below which the spools refuse new messages, so that the move ends.
