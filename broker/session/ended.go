@@ -111,9 +111,9 @@ func (s *State) NoteStray(now time.Time, it *mqtt.Queued) (changed bool) {
 	known := slices.ContainsFunc(l.List, func(e endedSubscription) bool { return delivers(e.subscription(), it) })
 	e := endedSubscription{Sent: it.Message.Topic, QoS: it.Delivery.QoS}
 	if g := it.Delivery.Share; g != nil {
-		e.Sent, l.Shared = topic.Join(g.Name, g.Filter), true
+		e.Sent, l.Shared, changed = topic.Join(g.Name, g.Filter), true, !l.Shared
 	}
-	return !known && s.addEnded(e)
+	return !known && s.addEnded(e) || changed
 }
 
 // addEnded adds or replaces an entry of s.ended, which must exist.

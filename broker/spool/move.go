@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -35,6 +34,8 @@ type movable interface {
 // ErrDeclined is wrapped by the errors of Accepts and Import if the node is leaving or short of disk space, or uses the name for another kind.
 // A spool that is merely full returns other errors.
 var ErrDeclined = errors.New("declined")
+
+var errNoMargin = fmt.Errorf("%w: its free disk space is near min_free_disk; free some, or purge the largest spools or streams (see ledger show)", ErrDeclined)
 
 func (s *Set) loadParcels() (err error) {
 	failed := s.store.Records(parcelRecord, func(name string, value []byte) bool {
@@ -185,10 +186,15 @@ func (s *Set) export(a Address, t Target, take func(func([]Entry, *store.Batch))
 	return stored, nil
 }
 
-// Accepts returns the error with which Import would now refuse a parcel for t, or nil. "" stands for any target.
+// Accepts returns the error with which Import would now refuse a parcel for t, or nil. "" stands for any target. The spools of a leaving
+// node are declined earlier than by Import: they must not fill the disk, and a parcel that is taken back loses its place in the order.
 func (s *Set) Accepts(t Target, force bool) error {
 	q, err := s.admit(t, nil, force)
-	if err == nil && t.IsForwarded() && !force {
+	switch {
+	case err != nil:
+	case !t.IsForwarded() && s.ledger.MarginIsClosed():
+		err = errNoMargin
+	case t.IsForwarded() && !force:
 		err = q.(*Spool).repeatDiskRefusal()
 	}
 	return err
@@ -227,9 +233,6 @@ func (s *Set) admit(t Target, entries []Entry, force bool) (q adopter, err error
 	if err == nil && t != "" {
 		q, err = s.openTarget(t)
 	}
-	if err == nil && !t.IsForwarded() {
-		err = s.checkMargin(q, entries)
-	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDeclined, err)
 	}
@@ -237,49 +240,6 @@ func (s *Set) admit(t Target, entries []Entry, force bool) (q adopter, err error
 		return q, q.(*Spool).room(firstMessage(entries))
 	}
 	return q, nil
-}
-
-// checkMargin returns an error if the entries that a tenant brings from a leaving node would take the last of the disk from the others.
-// Without entries it repeats its last error for a while, so that the sender takes its parcel back and makes no further one.
-func (s *Set) checkMargin(q adopter, entries []Entry) error {
-	if !s.ledger.DiskIsShort() {
-		return nil
-	}
-	if x := s.declined.Load(); entries == nil && x != nil && time.Now().Before(x.until) {
-		return x.check()
-	}
-	sizes := map[string]int64{}
-	for _, e := range entries {
-		sizes[e.Message.Mountpoint] += int64(e.Message.Size())
-	}
-	for mountpoint, n := range sizes {
-		var has int64
-		switch q := q.(type) {
-		case *Schedule: // it is shared by all mountpoints
-			has = q.pool.UsedIn(mountpoint)
-		case *Spool:
-			has = q.Stats().Bytes
-		case *Partition:
-			has = q.spool.Stats().Bytes
-		}
-		check := func() error {
-			if err := s.ledger.CheckMove(mountpoint, has, n); err != nil {
-				return fmt.Errorf("the tenant %q: %w", mountpoint, err)
-			}
-			return nil
-		}
-		if err := check(); err != nil {
-			s.declined.Store(&declinedMove{check, time.Now().Add(time.Minute)})
-			return err
-		}
-	}
-	return nil
-}
-
-// declinedMove is the last refusal of Set.checkMargin.
-type declinedMove struct {
-	check func() error
-	until time.Time
 }
 
 // adopter is a Queue or a Partition.

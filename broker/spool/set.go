@@ -42,14 +42,13 @@ type Set struct {
 	// AwaitCommits, if set before a spool is used, waits until a mountpoint may write again, or until ctx ends. See Consumer.Retry.
 	AwaitCommits func(ctx context.Context, mountpoint string)
 
-	store    store.Store
-	ledger   *ledger.Ledger
-	node     string // its name
-	changed  func()
-	sealed   atomic.Bool
-	declined atomic.Pointer[declinedMove]
-	closed   atomic.Bool
-	scans    fair.Slots // see queue.scanInTurn
+	store   store.Store
+	ledger  *ledger.Ledger
+	node    string // its name
+	changed func()
+	sealed  atomic.Bool
+	closed  atomic.Bool
+	scans   fair.Slots // see queue.scanInTurn
 
 	moving sync.Mutex // held while entries are taken from or given to another node
 

@@ -52,6 +52,12 @@ func (l *Ledger) CheckMove(mountpoint string, has, n int64) error {
 	return l.checkMargin(has, n)
 }
 
+// MarginIsClosed reports whether so little disk space is free that data in transit does not pass either, see Pool.CheckMarginInTransit.
+func (l *Ledger) MarginIsClosed() bool {
+	free, minFree := l.shortDisk()
+	return minFree > 0 && free < minFree+minFree/transitMargin
+}
+
 // checkMargin is CheckMargin for a tenant that has so many bytes.
 func (l *Ledger) checkMargin(has, n int64) error {
 	free, minFree := l.shortDisk()

@@ -52,7 +52,7 @@ func (p *Pool) Reassess() {
 	limit := p.Capacity()
 	tenants := slices.DeleteFunc(slices.Collect(maps.Keys(p.tenants)), func(m string) bool { return limit <= 0 || !p.ledger.isTenant(m) })
 	slices.SortFunc(tenants, func(a, b string) int { return cmp.Compare(p.tenants[a], p.tenants[b]) })
-	free := limit - p.total.Load()
+	free := min(limit, plenty) - p.total.Load()
 	for _, m := range tenants {
 		free += p.tenants[m]
 	}

@@ -346,7 +346,7 @@ func TestDelayed_DoesNotWaitForAHeldUpLeave(t *testing.T) {
 		began := time.Now()
 		pub.Publish(packet.Publish{Topic: "b", QoS: mqtt.AtLeastOnce}) // it waits for node 4
 		pub.Publish(packet.Publish{Topic: "$delayed/5/a", Payload: []byte("x"), QoS: mqtt.AtLeastOnce})
-		left := make(chan error)
+		left := make(chan error, 1)
 		go func() { left <- x.Node(3).Leave() }()
 		if m, took := c.Take(), time.Since(began); m.Topic != "a" || took > 6*time.Second {
 			t.Errorf("%+v after %v", m, took)

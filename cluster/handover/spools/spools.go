@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/cluster/forward/members"
@@ -106,11 +107,21 @@ func (x *Mover) Remaining() int64 {
 // MoveEarly moves what the spools and schedules have at present, after Begin. Their services are paused, so that is for a leave that is
 // held up by something else. What fails is left to Move.
 func (x *Mover) MoveEarly(ctx context.Context) {
-	targets := x.targets()
-	if len(targets) > 0 && len(x.unfinished()) == 0 && slices.ContainsFunc(x.set.All(), func(q spool.Queue) bool { return q.Stats().Entries > 0 }) {
-		_, _ = x.send(ctx, targets[0], "", x.set.ExportQueues)
+	if slices.ContainsFunc(x.unfinished(), func(o *outbox) bool { return !o.target.IsForwarded() }) || // it has the older entries
+		!slices.ContainsFunc(x.set.All(), func(q spool.Queue) bool { return q.Stats().Entries > 0 }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, earlyTimeout)
+	defer cancel()
+	for _, to := range x.targets() {
+		if finished, err := x.send(ctx, to, "", x.set.ExportQueues); err == nil || !finished {
+			return
+		}
 	}
 }
+
+// earlyTimeout limits a call of MoveEarly, so that a silent node does not hold up the sessions.
+const earlyTimeout = 5 * time.Second
 
 // sealBelow is the backlog in bytes below which the spools refuse new messages, so that the move ends.
 const sealBelow = 8 << 20
