@@ -1,9 +1,12 @@
 package pebblestore
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -69,6 +72,14 @@ func (s *Store) Sync() error {
 // Compact compacts the whole store, which frees the space of deleted data. It may take minutes and slow down
 // the disk. It stops early if ctx is canceled or the store is closed.
 func (s *files) Compact(ctx context.Context) error {
+	return s.CompactWhile(ctx, func() error { return nil })
+}
+
+// CompactionStep is about the bytes of tables that CompactWhile rewrites at a time. They are on the disk twice meanwhile.
+const CompactionStep = 32 << 20
+
+// CompactWhile is Compact in steps, before each of which it calls proceed. It returns the first error of that.
+func (s *files) CompactWhile(ctx context.Context, proceed func() error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -78,7 +89,34 @@ func (s *files) Compact(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}()
-	return s.withDB(func() error { return s.db.Compact(ctx, []byte{0}, []byte{0xff}, false) })
+	return s.withDB(func() error {
+		bounds, err := s.compactionBounds()
+		for i := 1; err == nil && i < len(bounds); i++ {
+			err = cmp.Or(ctx.Err(), proceed())
+			if err == nil {
+				err = s.db.Compact(ctx, bounds[i-1], bounds[i], false)
+			}
+		}
+		return err
+	})
+}
+
+// compactionBounds returns ascending keys that divide all tables into parts of about CompactionStep.
+func (s *files) compactionBounds() ([][]byte, error) {
+	levels, err := s.db.SSTables()
+	if err != nil {
+		return nil, err
+	}
+	tables := slices.Concat(levels...)
+	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
+	bounds, last, size := [][]byte{{0}}, []byte{0xff}, uint64(0)
+	for _, t := range tables {
+		size += t.Size
+		if key := t.Largest.UserKey; size >= CompactionStep && bytes.Compare(key, bounds[len(bounds)-1]) > 0 && bytes.Compare(key, last) < 0 {
+			bounds, size = append(bounds, bytes.Clone(key)), 0
+		}
+	}
+	return append(bounds, last), nil
 }
 
 // Stats has statistics of a store.
