@@ -2,9 +2,11 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
@@ -19,6 +21,12 @@ type grid struct {
 
 // maxWhole is the length up to which words are not broken.
 const maxWhole = 20
+
+// Clients decide how long many cells are, so these limit the size of a table that is not for a screen. They are in characters.
+const (
+	maxCell   = 16 << 10 // longer ones are shortened
+	maxPadded = 1 << 10  // with a wider column, cells are not aligned
+)
 
 // commandColumn is the name of columns with shell commands, which must not be wrapped.
 const commandColumn = "command"
@@ -40,7 +48,7 @@ func (t Table) write(b *bytes.Buffer, on Screen) {
 		for i := range min(len(row), len(t.Columns)) {
 			cells[i] = texts(row[i])
 			if t.Columns[i] != commandColumn {
-				shorten(cells[i], 10*on.Width)
+				shorten(cells[i], cmp.Or(10*on.Width, maxCell))
 			}
 		}
 		g.rows = append(g.rows, cells)
@@ -48,6 +56,8 @@ func (t Table) write(b *bytes.Buffer, on Screen) {
 	g.measure()
 	switch {
 	case len(t.Columns) == 0:
+	case on.Width == 0 && slices.Max(g.widths) > maxPadded:
+		g.unpadded(b)
 	case on.Width == 0 || g.wrap(on.Width):
 		g.write(b, on.Bold)
 	default:
@@ -178,6 +188,17 @@ func (g *grid) write(b *bytes.Buffer, bold bool) {
 	b.WriteString(rendered)
 }
 
+// unpadded writes the rows with the separators of write, but without borders and alignment.
+func (g *grid) unpadded(b *bytes.Buffer) {
+	fmt.Fprintf(b, "| %s |\n", strings.Join(g.columns, " | "))
+	for _, row := range g.rows {
+		for _, lines := range row {
+			fmt.Fprintf(b, "| %s ", strings.Join(lines, ", "))
+		}
+		b.WriteString("|\n")
+	}
+}
+
 func styles(bold bool) (on, off string) {
 	if !bold {
 		return "", ""
@@ -215,12 +236,12 @@ func (g *grid) list(b *bytes.Buffer, screen Screen) {
 	}
 }
 
-// shorten cuts lines on a screen that are longer than limit, such as large payloads. Other formats have them
+// shorten cuts lines that are longer than limit, such as large payloads. Other formats have them
 // whole.
 func shorten(lines []string, limit int) {
 	for i, line := range lines {
-		if runes := []rune(line); limit > 0 && len(runes) > limit {
-			lines[i] = fmt.Sprintf("%s... (%d characters)", string(runes[:limit]), len(runes))
+		if n := utf8.RuneCountInString(line); n > limit {
+			lines[i] = fmt.Sprintf("%.*s... (%d characters)", limit, line, n)
 		}
 	}
 }

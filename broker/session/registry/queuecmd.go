@@ -166,6 +166,9 @@ func describe(h *QueuedMessage) []any {
 	return []any{h.Number, state, int(h.Delivery.QoS), strings.Clone(h.Message.Topic), len(h.Message.Payload), expires}
 }
 
+// peekProperties is how many bytes of properties peek shows at least.
+const peekProperties = 4 << 10
+
 // peek returns the cells of peekColumns.
 func peek(h *QueuedMessage, most int) []any {
 	payload := h.Message.Payload
@@ -185,7 +188,11 @@ func peek(h *QueuedMessage, most int) []any {
 			list = append(list, u.Key+"="+u.Value)
 		}
 	}
-	return []any{h.Number, strings.Clone(h.Message.Topic), text(payload) + more, strings.Join(list, " ")}
+	properties := strings.Join(list, " ")
+	if most > 0 {
+		properties = admin.Abbreviate(properties, max(most, peekProperties))
+	}
+	return []any{h.Number, strings.Clone(h.Message.Topic), text(payload) + more, properties}
 }
 
 // preview is the number of rows that a command shows without --yes.
