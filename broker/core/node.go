@@ -399,14 +399,14 @@ func (n *Node) update(change func()) {
 
 // runLocked ends the runs that are out of date, and starts those that are missing.
 func (n *Node) runLocked() {
-	active := n.ready && !n.paused && !n.stopped
+	active := func(x *service) bool { return n.ready && !n.stopped && (!n.paused || x.RunsWhileLeaving) }
 	for name, r := range n.runs {
-		if !active || r.service != n.services.byName[name] || r.service.retired {
+		if !active(r.service) || r.service != n.services.byName[name] || r.service.retired {
 			r.cancel()
 		}
 	}
 	for name, x := range n.services.byName {
-		if previous := n.runs[name]; active && !x.retired && (previous == nil || previous.ctx.Err() != nil) {
+		if previous := n.runs[name]; active(x) && !x.retired && (previous == nil || previous.ctx.Err() != nil) {
 			n.runs[name] = n.start(x, previous)
 		}
 	}
@@ -446,12 +446,12 @@ func (c Control) Spools() *spool.Set { return c.node.spools }
 // Connect sets the other nodes, before the node is ready.
 func (c Control) Connect(p Peers) { c.node.peers.Store(&p) }
 
-// Pause ends the services of the node and waits for them, or returns the error of ctx. Their spools are still fed.
+// Pause ends the services of the node, except those with Service.RunsWhileLeaving, and waits for them, or returns the error of ctx. Their spools are still fed.
 func (c Control) Pause(ctx context.Context) error {
 	n := c.node
 	var ending []*run
 	n.update(func() { n.paused, ending = true, slices.Collect(maps.Values(n.runs)) })
-	return awaitRuns(ctx, ending)
+	return awaitRuns(ctx, slices.DeleteFunc(ending, func(r *run) bool { return r.service.RunsWhileLeaving }))
 }
 
 // Resume undoes Pause.

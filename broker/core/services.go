@@ -36,6 +36,8 @@ type Service struct {
 	// node begins to leave the cluster; if that is interrupted, Run is called again. Run must then return soon, and may
 	// still commit its consumers. Calls for one name and node never overlap.
 	Run func(ctx context.Context, n *Node)
+	// RunsWhileLeaving keeps Run and Serve going while the node leaves the cluster. The service must not consume spools or schedules.
+	RunsWhileLeaving bool
 	// Serve, if set, answers Node.Call of other nodes, concurrently. It is called only while the context of Run lasts,
 	// and ctx ends with that, or when the answer is sent. from is the name of the calling node. See Node.ChargeCall.
 	Serve func(ctx context.Context, n *Node, from string, request []byte) ([]byte, error)

@@ -2,6 +2,7 @@ package spool
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -142,8 +143,17 @@ func (s *Set) Export(a Address) (*Parcel, error) {
 func (s *Set) ExportQueues(a Address) (*Parcel, error) {
 	s.moving.Lock()
 	defer s.moving.Unlock()
+	all, sizes := s.All(), map[Queue]int64{}
+	for _, q := range all {
+		sizes[q] = q.Stats().Bytes
+		if x, is := q.(*Spool); is && x.DeadLetters() == nil { // nobody waits for dead letters
+			sizes[q] = math.MaxInt64
+		}
+	}
+	// The smallest come first, so that they do not wait for the backlog of another tenant.
+	all = slices.SortedStableFunc(slices.Values(all), func(a, b Queue) int { return cmp.Compare(sizes[a], sizes[b]) })
 	for _, kind := range [...]byte{kindSchedule, kindSpool} { // delayed messages are the more urgent
-		for _, q := range s.All() {
+		for _, q := range all {
 			if _, is := q.(*Schedule); is != (kind == kindSchedule) {
 				continue
 			}

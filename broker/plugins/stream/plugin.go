@@ -81,7 +81,7 @@ func (p *plugin) Reload(context.Context) error {
 	}
 	p.setPending(next)
 	defer p.setPending(nil)
-	err := p.host.SetService(service, broker.Service{Logs: logs, Feeds: map[string]broker.Feed{feedPrefix: feed{p}}, Serve: p.serve,
+	err := p.host.SetService(service, broker.Service{Logs: logs, Feeds: map[string]broker.Feed{feedPrefix: feed{p}}, Serve: p.serve, RunsWhileLeaving: true,
 		Run: func(ctx context.Context, n *broker.Node) { p.run(ctx, n, next) }})
 	if err != nil {
 		return err
