@@ -141,7 +141,7 @@ func TestWriteCSV(t *testing.T) {
 func TestWriteText_LargeCells(t *testing.T) {
 	table := Table{Columns: []string{"topic", "payload"}, Rows: [][]any{{"large", strings.Repeat("x", 1<<20)}, {"small", "y"}}}
 	var b strings.Builder
-	if err := WriteText(&b, table, Screen{}); err != nil || b.Len() > maxCell+100 || !strings.HasSuffix(b.String(), "(1048576 characters) |\n| small | y |\n") {
+	if err := WriteText(&b, table, Screen{}); err != nil || b.Len() > maxCell+200 || !strings.Contains(b.String(), "(1048576 characters) |\n| small | y |\n") {
 		t.Errorf("got %d bytes, %v", b.Len(), err)
 	}
 }

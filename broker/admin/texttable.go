@@ -188,9 +188,12 @@ func (g *grid) write(b *bytes.Buffer, bold bool) {
 	b.WriteString(rendered)
 }
 
-// unpadded writes the rows with the separators of write, but without borders and alignment.
+// unpadded writes the rows with the separators and borders of write, but without alignment.
 func (g *grid) unpadded(b *bytes.Buffer) {
-	fmt.Fprintf(b, "| %s |\n", strings.Join(g.columns, " | "))
+	header := strings.Join(g.columns, " | ")
+	border := "+-" + strings.Repeat("-", len(header)) + "-+\n"
+	fmt.Fprintf(b, "%s| %s |\n%[1]s", border, header)
+	defer b.WriteString(border)
 	for _, row := range g.rows {
 		for _, lines := range row {
 			fmt.Fprintf(b, "| %s ", strings.Join(lines, ", "))

@@ -33,7 +33,7 @@ type Service struct {
 	Feeds map[string]Feed
 	// Run, if set, is called in a goroutine for each node once that is ready. ctx ends when the service is replaced or
 	// removed, the plugin stops, or the node stops on this machine, as it does when it is fenced. It also ends when the
-	// node begins to leave the cluster; if that is interrupted, Run is called again. Run must then return soon, and may
+	// node begins to leave the cluster, unless RunsWhileLeaving is set; if that is interrupted, Run is called again. Run must then return soon, and may
 	// still commit its consumers. Calls for one name and node never overlap.
 	Run func(ctx context.Context, n *Node)
 	// RunsWhileLeaving keeps Run and Serve going while the node leaves the cluster. The service must not consume spools or schedules.

@@ -144,13 +144,17 @@ func (s *Set) ExportQueues(a Address) (*Parcel, error) {
 	s.moving.Lock()
 	defer s.moving.Unlock()
 	all, sizes := s.All(), map[Queue]int64{}
+	s.smallestFirst = !s.smallestFirst
 	for _, q := range all {
 		sizes[q] = q.Stats().Bytes
+		if !s.smallestFirst {
+			sizes[q] = -sizes[q]
+		}
 		if x, is := q.(*Spool); is && x.DeadLetters() == nil { // nobody waits for dead letters
 			sizes[q] = math.MaxInt64
 		}
 	}
-	// The smallest come first, so that they do not wait for the backlog of another tenant.
+	// The smallest and the largest take turns, so that neither a backlog nor a busy spool holds up the others.
 	all = slices.SortedStableFunc(slices.Values(all), func(a, b Queue) int { return cmp.Compare(sizes[a], sizes[b]) })
 	for _, kind := range [...]byte{kindSchedule, kindSpool} { // delayed messages are the more urgent
 		for _, q := range all {
@@ -202,7 +206,7 @@ func (s *Set) Accepts(t Target, force bool) error {
 	q, err := s.admit(t, nil, force)
 	switch {
 	case err != nil:
-	case !t.IsForwarded() && s.ledger.MarginIsClosed():
+	case t == "" && s.ledger.MarginIsClosed():
 		err = errNoMargin
 	case t.IsForwarded() && !force:
 		err = q.(*Spool).repeatDiskRefusal()

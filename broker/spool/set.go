@@ -50,7 +50,8 @@ type Set struct {
 	closed  atomic.Bool
 	scans   fair.Slots // see queue.scanInTurn
 
-	moving sync.Mutex // held while entries are taken from or given to another node
+	moving        sync.Mutex // held while entries are taken from or given to another node
+	smallestFirst bool       // the order of the last ExportQueues; guarded by moving
 
 	mu      sync.Mutex
 	queues  map[string]Queue

@@ -44,7 +44,7 @@ func (r commands) queueCommands() []admin.Command {
 		{
 			Path: "queue peek", Confine: admin.ConfineFlag("mountpoint"), Doc: "Show payloads and properties of the messages of a session\n\nPayloads that are not text are shown in hexadecimal.",
 			Args: []admin.Arg{id}, Columns: peekColumns, Scope: admin.ScopeAny,
-			Flags: append(slices.Clone(flags), limit, after, admin.Flag{Name: "trunc-payload", Kind: admin.FlagValue, Doc: "maximum number of payload bytes (default 200, 0 = all)"}),
+			Flags: append(slices.Clone(flags), limit, after, admin.Flag{Name: "trunc-payload", Kind: admin.FlagValue, Doc: "maximum number of payload bytes (default 200, 0 = all; a text table shows 16,384 characters at most)"}),
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 				most, err := c.Int("trunc-payload", 200, 0)
 				if err != nil {

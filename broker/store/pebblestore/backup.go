@@ -75,7 +75,8 @@ func (s *files) Compact(ctx context.Context) error {
 	return s.CompactWhile(ctx, func() error { return nil })
 }
 
-// CompactionStep is about the bytes of tables that CompactWhile rewrites at a time. They are on the disk twice meanwhile.
+// CompactionStep is about the bytes of tables that CompactWhile rewrites at a time, not counting those that overlap them. They are on
+// the disk twice meanwhile.
 const CompactionStep = 32 << 20
 
 // CompactWhile is Compact in steps, before each of which it calls proceed. It returns the first error of that.

@@ -107,9 +107,9 @@ func TestBackup_Failure(t *testing.T) {
 // TestCompactWhile: a large store is rewritten in steps, which the caller can stop.
 func TestCompactWhile(t *testing.T) {
 	s := open(t, "store", Options{FS: vfs.NewMem()})
+	do(t, s, put(key(0)))
 	for n := range uint64(3 * CompactionStep >> 20) {
-		m := message(int(n))
-		m.Payload = make([]byte, 1<<20)
+		m := message(1 << 20)
 		_, _ = rand.Read(m.Payload)
 		do(t, s, add(key(0), n+1, m))
 	}

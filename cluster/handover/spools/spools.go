@@ -82,7 +82,7 @@ func (x *Mover) Forward(ctx context.Context, from *spool.Spool, node, into strin
 	return err
 }
 
-// Begin ends the services of this node, which is about to leave. The caller calls Abort if it stays.
+// Begin pauses the services of this node, which is about to leave. The caller calls Abort if it stays.
 func (x *Mover) Begin(ctx context.Context) error {
 	x.leaving.Store(true)
 	if err := x.node.Services.Pause(ctx); err != nil {
@@ -107,7 +107,7 @@ func (x *Mover) Remaining() int64 {
 // MoveEarly moves what the spools and schedules have at present, after Begin. Their services are paused, so that is for a leave that is
 // held up by something else. What fails is left to Move.
 func (x *Mover) MoveEarly(ctx context.Context) {
-	if slices.ContainsFunc(x.unfinished(), func(o *outbox) bool { return !o.target.IsForwarded() }) || // it has the older entries
+	if len(x.unfinished()) > 0 || // they have the older entries
 		!slices.ContainsFunc(x.set.All(), func(q spool.Queue) bool { return q.Stats().Entries > 0 }) {
 		return
 	}
