@@ -478,3 +478,14 @@ func TestPrefixedTopicsMatchTheFilter(t *testing.T) {
 	subscribe(c, "$stream/s@-1h/$topic/a/y")
 	expect(t, c, "$stream/s@-1h/$topic/a/y=2")
 }
+
+// TestServesWhileTheNodeLeaves: another tenant can prolong a leave, and readers must not wait for that.
+func TestServesWhileTheNodeLeaves(t *testing.T) {
+	node := start(t, brokertest.Options{}).Control()
+	if err := node.Pause(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if _, served, _ := node.Serve(t.Context(), "other", service, nil); !served {
+		t.Error("the service has stopped")
+	}
+}
