@@ -66,7 +66,7 @@ type Cluster struct {
 	sessions *sessions.Sessions
 	spools   *spools.Mover
 	commands *commands.Commands
-	records  *records.Records // nil without Parts.Shared
+	records  *records.Records
 }
 
 // New reads what a broker's store has of the cluster, and connects it with the broker, which must not be in use yet. It
@@ -97,7 +97,8 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	if c.members, err = members.New(links); err != nil {
 		return nil, err
 	}
-	c.records = records.New(n, c.members, c.calls)
+	c.records = records.New(n, c.members)
+	links.Ping, links.CatchUp = c.records.Ping, c.records.AskToCatchUp
 	if c.lease, err = lease.New(n, c.table, c.members, c.calls); err != nil {
 		return nil, err
 	}
@@ -153,6 +154,8 @@ func (c *Cluster) receive(from membership.Node, kind link.Kind, body []byte) err
 		return c.sessions.Receive(from, body)
 	case link.Migration:
 		return c.migrator.Receive(from, body)
+	case link.Records:
+		return c.records.Receive(from, body)
 	}
 	return c.calls.Receive(from, body)
 }
@@ -162,6 +165,7 @@ func (c *Cluster) link(n membership.Node, open bool) {
 	c.migrator.Link(n, open)
 	if !open {
 		c.calls.Severed(n)
+		c.records.Severed(n)
 		c.sessions.Severed(n)
 	}
 }

@@ -115,7 +115,8 @@
 // newer messages of QoS 1 and 2 wait for that, and SUBSCRIBE and UNSUBSCRIBE up to a second for the routes of the members.
 // A SUBACK waits until the other nodes have the subscription, for
 // cluster.spill_after at most. With replicas, a publisher also waits while its node has no lease, and the SUBACK of a
-// persistent session until the leases of silent or crashed nodes have expired. Nothing else waits for another node.
+// persistent session until the leases of silent or crashed nodes have expired. Messages and requests for a node that has missed a change
+// of the shared records wait until it has caught up (package peer). Nothing else waits for another node.
 //
 // # Locks
 //

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -436,4 +437,65 @@ func (r *revocationRig) reconnect(kim []*inbox, member *inbox) {
 		}
 	}
 	readAll(append(kim, member), true)
+}
+
+// TestRevocation_NodeCutOff: a node that has missed a revocation applies it before it delivers the backlog of other nodes. A short cut only
+// stalls the links, a long one ends them. A node that cannot store the change still gets its messages.
+func TestRevocation_NodeCutOff(t *testing.T) {
+	for _, kind := range []struct {
+		name, command          string
+		stalled, stands, flood bool
+	}{
+		{name: "nothing", command: "role allow role=r topic=other", stands: true},
+		{name: "stalled disk", command: "role allow role=r topic=other", stands: true, stalled: true},
+		{name: "role taken", command: "user revoke username=kim role=r"},
+		{name: "user deleted", command: "user delete username=kim"},
+		{name: "full socket", command: "user revoke username=kim role=r", flood: true},
+		{name: "ban", command: "ban add username=kim"},
+	} {
+		for _, tenant := range []bool{false, true} {
+			for _, cut := range []time.Duration{100 * time.Millisecond, 8 * time.Second} {
+				t.Run(fmt.Sprintf("%s/tenant=%t/%v", kind.name, tenant, cut), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
+						r := newRevocationRig(t, revocationKind{grant: byRole, tenant: tenant}, 3)
+						paths := slices.DeleteFunc(slices.Clone(deliveryPaths), func(p deliveryPath) bool { return p.after == 0 })
+						writer, kim := r.staff("writer").c, []*inbox{}
+						for _, p := range paths {
+							p.before = 0
+							kim = append(kim, r.prepare(writer, p))
+						}
+						filler, _ := r.first.Connect(loginAs("filler", "staff", "pw"))
+						filler.Subscribe(0, "filler")
+						scenario.Quiesce()
+						r.first.Files.Slow.Add(1)
+						if kind.stalled {
+							r.first.Files.Stalled.Add(1)
+							defer r.first.Files.Stalled.Add(-1)
+						}
+						r.nodes.Cut(2, 1)
+						r.nodes.Cut(3, 1)
+						if kind.flood {
+							for range 40 {
+								writer.Send(&packet.Publish{Topic: "filler", Payload: make([]byte, 100<<10)})
+							}
+							synctest.Wait()
+						}
+						commands(kind.command)(r)
+						for i, p := range paths {
+							writer.Send(&packet.Publish{Topic: "secret/" + p.name + "/0", QoS: p.qos, PacketID: uint16(p.qos) * uint16(i+1)})
+						}
+						scenario.Sleep(cut)
+						r.nodes.Heal()
+						scenario.Converge(r.nodes)
+						readAll(kim, true)
+						for i, p := range paths {
+							if got := len(kim[i].topics) > 0; got != kind.stands && (got || p.qos > 0) {
+								t.Errorf("%s: kim got %v", p.name, kim[i].topics)
+							}
+						}
+					})
+				})
+			}
+		}
+	}
 }

@@ -164,3 +164,14 @@ func (c *Collection) Watch(ctx context.Context, f func(Event)) {
 		}
 	}})
 }
+
+// Defer is called by a watcher that leaves work to the background, without which a change has no effect. A node that was cut off gets no
+// messages until done is called, or for a few seconds.
+func (c *Collection) Defer() (done func()) {
+	work := make(chan struct{})
+	c.replica.deferred.Store(work, nil)
+	return func() {
+		c.replica.deferred.Delete(work)
+		close(work)
+	}
+}

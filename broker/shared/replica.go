@@ -21,6 +21,8 @@ type Replica struct {
 	fs      FS
 
 	collections sync.Map // name: *Collection
+	changed     atomic.Pointer[chan struct{}]
+	deferred    sync.Map // the channels of Collection.Defer that are not closed yet
 
 	mu       chan struct{} // a fair lock; held while a change is applied, stored and shown to the watchers
 	file     *file         // nil = the records are in memory only
@@ -40,6 +42,7 @@ var errClosed = errors.New("shared records: the broker is stopping")
 func New() *Replica {
 	r := &Replica{mu: make(chan struct{}, 1), fs: Disk{}}
 	r.current.Store(newState())
+	r.changed.Store(new(make(chan struct{})))
 	return r
 }
 
@@ -107,6 +110,12 @@ func (r *Replica) Status() Status {
 	return status
 }
 
+// LastChange returns a number that identifies the latest change, or 0 if there was none. It does not block.
+func (r *Replica) LastChange() uint64 { return r.current.Load().version.ID }
+
+// Changed returns a channel that is closed at the next change.
+func (r *Replica) Changed() <-chan struct{} { return *r.changed.Load() }
+
 // Backup writes the present records to a file that Open accepts. Changes continue meanwhile.
 func (r *Replica) Backup(path string) error {
 	s := *r.current.Load()
@@ -145,6 +154,9 @@ func (r *Replica) modify(f func(d *draft) error) error {
 	next.successor = new(successor)
 	*d.base.successor = successor{d.edits, next.successor}
 	r.current.Store(&next)
+	if next.version != d.base.version {
+		close(*r.changed.Swap(new(make(chan struct{}))))
+	}
 	r.watchers = slices.DeleteFunc(r.watchers, func(w *watcher) bool { return w.ctx.Err() != nil })
 	for _, w := range r.watchers {
 		if edits := d.edits[w.collection]; len(edits) > 0 {

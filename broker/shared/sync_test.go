@@ -259,6 +259,28 @@ func TestSync_NodeAway(t *testing.T) {
 	}
 }
 
+func TestFollow_AwaitsDeferredWork(t *testing.T) {
+	simulate(t, "abc", func(t *testing.T, n *network) {
+		c := n.nodes["c"]
+		var active atomic.Bool
+		c.Watch(t.Context(), func(e Event) {
+			if !e.Initial {
+				done := c.Defer()
+				time.AfterFunc(time.Second, func() {
+					active.Store(true)
+					done()
+				})
+			}
+		})
+		n.isolate("c", errCut)
+		apply(t, n.nodes["a"].Collection, "x=1")
+		n.isolate("c", nil)
+		if must(t, c.replica.Follow(t.Context(), "b")); !active.Load() {
+			t.Error("Follow has returned before the change took effect")
+		}
+	})
+}
+
 func TestSync_ChangeIsRelayed(t *testing.T) {
 	simulate(t, "abc", func(t *testing.T, n *network) {
 		n.cut("a", "c", errCut)

@@ -100,6 +100,35 @@ func (s *Sync) servePull(q request, e *encoder) error {
 	return e.flush()
 }
 
+// Follow pulls from one member, which may be this one, and returns when its changes have taken effect. The errors are those of
+// Network.Call and of ctx, and ErrNoQuorum outside a cluster.
+func (r *Replica) Follow(ctx context.Context, member string) error {
+	s, done := r.cluster.Load(), make(chan error, 1)
+	if s == nil {
+		return errNotJoined
+	}
+	if !s.spawn(func() {
+		err := s.pull(ctx, member, head{}, version{}, func() {})
+		r.lock()() // another pull may have brought the changes, and still be calling the watchers
+		r.deferred.Range(func(work, _ any) bool {
+			select {
+			case <-work.(chan struct{}):
+			case <-ctx.Done():
+			}
+			return true
+		})
+		done <- err
+	}) {
+		return errClosed
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // errWaited ends a large transfer that had to wait for another one, which has probably made it unnecessary.
 var errWaited = errors.New("another transfer was running")
 

@@ -19,7 +19,6 @@ func (n *node) Attach(b *core.Broker) (addresses []string, err error) {
 		return nil, nil
 	}
 	p := n.parts(n.directory, n.member.Name)
-	p.Shared, p.SetAside = n.parent.Shared, n.parent.SetAside
 	if d, is := n.directory.(*etcd.Directory); is {
 		p.Parting, p.Pending = d.Parting, d.Pending
 	}
@@ -48,7 +47,7 @@ const startWithin = 10 * time.Second
 func (n *node) parts(d membership.Directory, name string) cluster.Parts {
 	cfg := n.config
 	p := cluster.Parts{Config: &cfg.Cluster, Directory: d, Name: name,
-		Version: n.parent.Version, Address: n.member.Address,
+		Version: n.parent.Version, Address: n.member.Address, Shared: n.parent.Shared, SetAside: n.parent.SetAside,
 		Trust: trust(&cfg.Cluster), Dial: n.dial, Log: n.log.With("area", "cluster")}
 	if n.replication != nil {
 		failover := cfg.Replication.FailoverAfter + startWithin

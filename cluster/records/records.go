@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -12,67 +13,117 @@ import (
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
+	"github.com/lunemq/lunemq/cluster/transport/link"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
 const (
 	// linkWait is how long a node that starts waits for links to members that run, if it needs them for a quorum.
 	linkWait = 5 * time.Second
+	// catchUpLimit is how long a node tries to catch up when another one asks it to. Messages must also reach one whose disk has stalled.
+	catchUpLimit = 3 * time.Second
+	// linkPoll is the time between two attempts while a link is expected.
+	linkPoll = 50 * time.Millisecond
 	// alarmAfter is the time without a quorum after which a running node raises the alarm.
 	alarmAfter = 5 * time.Second
 )
 
 var errFailedOver = errors.New("its machine is unavailable")
 
-// Records synchronizes the shared records of this machine. Safe for concurrent use. The methods of nil do nothing.
+// Records synchronizes the shared records of this machine. Safe for concurrent use.
 type Records struct {
 	node    *local.Node
 	members *members.Members
-	calls   *call.Calls
-	sync    *shared.Sync
+	calls   *call.Calls  // of their own, because all others wait for a node that lacks records (package peer)
+	sync    *shared.Sync // nil if the node has failed over
 
 	failingSince time.Time // owned by report; zero while there is a quorum
 }
 
-// New makes the node answer other members. It returns nil for a node without Parts.Shared.
-func New(n *local.Node, m *members.Members, calls *call.Calls) *Records {
-	if n.Shared == nil {
-		calls.Handle(call.Records, func(context.Context, membership.Node, []byte, io.Writer) error { return errFailedOver })
-		return nil
+// New makes the node answer other members.
+func New(n *local.Node, m *members.Members) *Records {
+	r := &Records{node: n, members: m}
+	r.calls = call.New(call.Config{Self: n.Self, Context: n.Context, Go: n.Go,
+		Send: func(to membership.Node, frame []byte) bool { return m.Peer(to).Send(link.Records, frame) }})
+	if n.Machine == "" {
+		r.sync = n.Shared.Join(shared.SyncConfig{Network: network{r}, Register: register{n.Directory}, Name: n.Name, Member: n.Self.String(),
+			Log: n.Log, SetAside: n.SetAside, Report: r.report})
 	}
-	r := &Records{node: n, members: m, calls: calls}
-	r.sync = n.Shared.Join(shared.SyncConfig{Network: network{r}, Register: register{n.Directory}, Name: n.Name, Member: n.Self.String(),
-		Log: n.Log, SetAside: n.SetAside, Report: r.report})
-	calls.Handle(call.Records, func(ctx context.Context, from membership.Node, request []byte, w io.Writer) error {
+	r.calls.Handle(call.Records, func(ctx context.Context, from membership.Node, request []byte, w io.Writer) error {
+		if r.sync == nil {
+			return errFailedOver
+		}
 		return r.sync.Serve(ctx, n.NameOf(from), request, w)
+	})
+	r.calls.Handle(call.CatchUp, func(ctx context.Context, _ membership.Node, machine []byte, _ io.Writer) error {
+		ctx, cancel := context.WithTimeout(ctx, catchUpLimit)
+		defer cancel()
+		for { // if either node has failed over, the link between their machines may open a moment later
+			err := n.Shared.Follow(ctx, string(machine))
+			if !errors.Is(err, call.ErrNoLink) || !n.Sleep(ctx, linkPoll) {
+				return err
+			}
+		}
 	})
 	return r
 }
 
+// Receive takes a frame of the kind link.Records, see call.Calls.Receive.
+func (r *Records) Receive(from membership.Node, frame []byte) error {
+	return r.calls.Receive(from, frame)
+}
+
+// Severed ends the calls from and to a node after its link has ended.
+func (r *Records) Severed(n membership.Node) { r.calls.Severed(n) }
+
+// Ping implements peer.Links.Ping.
+func (r *Records) Ping(to membership.Node) { _ = r.calls.Call(r.node.Context, to, call.Ping, nil, nil) }
+
+// AskToCatchUp implements peer.Links.CatchUp.
+func (r *Records) AskToCatchUp(to membership.Node) {
+	_ = r.calls.Call(r.node.Context, to, call.CatchUp, []byte(cmp.Or(r.node.Machine, r.node.Name)), nil)
+}
+
 // Start starts the periodic synchronization.
 func (r *Records) Start() {
-	if r != nil {
+	r.node.Go(r.tellPeers)
+	if r.sync != nil {
 		r.sync.Start()
+	}
+}
+
+// tellPeers calls peer.Peer.RecordsChanged, until the node stops.
+func (r *Records) tellPeers() {
+	for {
+		changed := r.node.Shared.Changed()
+		for _, p := range r.members.Peers() {
+			p.RecordsChanged()
+		}
+		select {
+		case <-changed:
+		case <-r.node.Context.Done():
+			return
+		}
 	}
 }
 
 // Wake synchronizes now. It does not block.
 func (r *Records) Wake() {
-	if r != nil {
+	if r.sync != nil {
 		r.sync.Wake()
 	}
 }
 
 // Close stops the synchronization.
 func (r *Records) Close() {
-	if r != nil {
+	if r.sync != nil {
 		r.sync.Close()
 	}
 }
 
 // CatchUp returns when this node has the records of the reachable members. Without a quorum it raises the alarm.
 func (r *Records) CatchUp(ctx context.Context) {
-	if r == nil {
+	if r.sync == nil {
 		return
 	}
 	for began := time.Now(); ; {
@@ -86,7 +137,7 @@ func (r *Records) CatchUp(ctx context.Context) {
 			r.raise(err)
 			return
 		}
-		if !r.node.Sleep(ctx, 50*time.Millisecond) {
+		if !r.node.Sleep(ctx, linkPoll) {
 			return
 		}
 	}

@@ -29,8 +29,10 @@ type conn struct {
 	reader reader
 
 	// Guarded by the peer's lock:
-	openBy time.Time    // when Open is sent at the latest; zero = it was sent
-	frames []link.Frame // of Peer.Send
+	openBy  time.Time    // when Open is sent at the latest; zero = it was sent
+	frames  []link.Frame // of Peer.Send, except
+	records []link.Frame // those of the kind link.Records, which never wait for catchUp
+	catchUp catchUp
 }
 
 // writer encodes messages. Owned by the goroutine that writes the link.
@@ -76,11 +78,11 @@ func (c *conn) Fill(l *link.Link, b *link.Batch) {
 	if len(p.turns) > 0 { // the pages of streams and work queues must not displace all messages
 		spare = b.Room() / 2
 	}
-	for ; frames > 0 && b.Room() > spare; frames-- {
-		b.Add(c.frames[0].Kind, c.frames[0].Body, nil)
-		c.frames[0] = link.Frame{}
-		c.frames = c.frames[1:]
+	c.records = addFrames(b, c.records, len(c.records), spare)
+	if c.holds(now) {
+		return
 	}
+	c.frames = addFrames(b, c.frames, frames, spare)
 	done := 0
 	for ; done < len(p.turns) && b.Room() > 0; done++ {
 		ch, room := p.turns[done], b.Room()
@@ -96,6 +98,15 @@ func (c *conn) Fill(l *link.Link, b *link.Batch) {
 	if w.congestion.addOthers(free, b.Room() == 0) {
 		l.Wake() // for fillGossip
 	}
+}
+
+// addFrames adds up to n frames while the batch has more than spare bytes of room, and returns the others.
+func addFrames(b *link.Batch, frames []link.Frame, n, spare int) []link.Frame {
+	for ; n > 0 && b.Room() > spare; n-- {
+		b.Add(frames[0].Kind, frames[0].Body, nil)
+		frames[0], frames = link.Frame{}, frames[1:]
+	}
+	return frames
 }
 
 // addTurn adds the acknowledgements of a channel, its credit, and about room bytes of its messages. It reports whether
@@ -257,7 +268,7 @@ func (c *conn) Receive(_ *link.Link, f link.Frame) error {
 		return r.End()
 	case link.Gossip:
 		return c.reader.gossip(f.Body)
-	case link.Ownership, link.Migration, link.Call:
+	case link.Ownership, link.Migration, link.Call, link.Records:
 		return p.links.Receive(p.ID, f.Kind, f.Body)
 	}
 	return fmt.Errorf("%w: %v", format.ErrMalformed, f.Kind)

@@ -9,6 +9,9 @@
 // other side has sent Open, which it does once its table is current. Tenants pause if their gossip displaces the rest (congestion.go).
 // The receiver reads their gossip no faster than it stores it.
 //
+// A peer that was frozen or cut off must not serve its backlog to clients whose rights were revoked meanwhile. So on a new link, and if it
+// is silent after a change of the shared records, it gets only gossip and these records until it has caught up (catchup.go).
+//
 // # Channels
 //
 // Each mountpoint has a channel with its own order, acknowledgements and credit. Channels take turns on the link, and have fair

@@ -34,6 +34,9 @@ type Links struct {
 	Hold func() bool
 	// Unpublished reports whether retained messages have changed that the table does not have. It does not block.
 	Unpublished func() bool
+	// Ping returns when a node has answered, and CatchUp when it has the shared records of this machine or cannot get them at present.
+	// Both use only frames of the kind link.Records, and return when the link ends.
+	Ping, CatchUp func(membership.Node)
 	// Opened is called with the table's lock held when a peer begins to take messages.
 	Opened func(p *Peer)
 }
@@ -269,10 +272,16 @@ func (p *Peer) Queue(kind link.Kind, body []byte) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.conn != nil {
-		p.conn.frames = append(p.conn.frames, link.Frame{Kind: kind, Body: body})
+	c, f := p.conn, link.Frame{Kind: kind, Body: body}
+	switch {
+	case c == nil:
+		return false
+	case kind == link.Records:
+		c.records = append(c.records, f)
+	default:
+		c.frames = append(c.frames, f)
 	}
-	return p.conn != nil
+	return true
 }
 
 // After calls f, perhaps before it returns, once the peer has acknowledged all earlier messages or was removed.

@@ -52,8 +52,7 @@ type Parts struct {
 	Alarms   *alarm.List
 	Log      *slog.Logger
 	Spans    *span.Hub // may be nil
-	// Shared has the shared records of the machine. It is nil for a node that has failed over. SetAside is
-	// shared.SyncConfig.SetAside.
+	// Shared has the shared records of the machine on which the node runs. SetAside is shared.SyncConfig.SetAside.
 	Shared   *shared.Replica
 	SetAside func(save func(path string) error) error
 	// StoreFailing is closed when Store cannot commit for the rest of this incarnation; nil = never.

@@ -34,6 +34,7 @@ const (
 	Takers                  // routes
 	Orphans                 // recovery
 	Page                    // transfer
+	CatchUp                 // records
 	methods
 )
 

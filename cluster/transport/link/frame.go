@@ -39,6 +39,8 @@ const (
 	// Channel names the mountpoint of the following messages, acknowledgements and credits. Their numbers need not be above
 	// those of earlier frames.
 	Channel
+
+	Records // calls about shared records, see package records
 	kinds
 )
 
@@ -46,7 +48,7 @@ func (k Kind) String() string {
 	if k == 0 || k >= kinds {
 		return fmt.Sprintf("kind %d", byte(k))
 	}
-	return [...]string{"", "publish 0", "publish 1", "publish 2", "ack 1", "ack 2", "open", "credit", "gossip", "claim", "ping", "pong", "bye", "log", "copies", "run", "move", "call", "channel"}[k]
+	return [...]string{"", "publish 0", "publish 1", "publish 2", "ack 1", "ack 2", "open", "credit", "gossip", "claim", "ping", "pong", "bye", "log", "copies", "run", "move", "call", "channel", "records"}[k]
 }
 
 // numbered reports whether frames of the kind have a number, and in which stream.
