@@ -103,6 +103,32 @@ func TestTenantKey_PredefinedIdentity(t *testing.T) {
 	}
 }
 
+// TestTenantKey_DeletedDuringRequest: an HTTP request that waits for an MQTT response does not get it once its key is deleted.
+func TestTenantKey_DeletedDuringRequest(t *testing.T) {
+	r := e2etest.ServeWithACL(t, "topic #\n", "http_modules=[vmq_http_pub]", "http_pub.max_request_timeout=30",
+		"listener.tcp.acme=127.0.0.1:0", "listener.tcp.acme.mountpoint=acme")
+	key := strings.TrimSpace(r.Command("api-key", "create", "mountpoint=acme", "scope=httppub"))
+	device, _ := brokertest.Connect(t, r.Ready["tcp.acme"], packet.Connect{Version: mqtt.V5, ClientID: "device", CleanStart: true})
+	device.Subscribe(mqtt.AtMostOnce, "ask")
+	status := make(chan int, 1)
+	go func() {
+		defer close(status)
+		q, _ := http.NewRequest(http.MethodPost, "http://"+r.Ready["http.default"]+
+			"/restmqtt/api/v1/request?client_id=web&topic=ask&response_topic=answer&payload=x", nil)
+		q.Header.Set("X-Api-Key", key)
+		if resp, err := http.DefaultClient.Do(q); err == nil {
+			resp.Body.Close()
+			status <- resp.StatusCode
+		}
+	}()
+	device.Take()
+	r.Says("api-key delete key="+key, "ok")
+	device.Publish(packet.Publish{Topic: "answer", Payload: []byte("secret")})
+	if got := <-status; got != http.StatusUnauthorized {
+		t.Errorf("status %d", got)
+	}
+}
+
 // TestTenant_CertificateAuthority: a tenant's listener takes users only from a cafile that it names itself, and doctor reports a shared CA.
 func TestTenant_CertificateAuthority(t *testing.T) {
 	ca := certtest.NewCA(t, "authority")
