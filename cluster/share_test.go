@@ -533,3 +533,27 @@ func TestShare_CleanMembersEndTogether(t *testing.T) {
 		})
 	}
 }
+
+// TestShare_MigratedMembers: a QoS 0 message does not circulate between the subscribers that stand in for members which have migrated.
+func TestShare_MigratedMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 3, clustertest.Options{Latency: 20 * time.Millisecond})
+		for _, id := range []string{"a", "b"} {
+			c, _ := x.Node(1).Connect(scenario.Persistent(id))
+			c.Subscribe(0, "$share/g/t")
+		}
+		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+		scenario.Converge(x)
+		scenario.CutLink(x, 1, 3) // node 3 cannot switch, so node 1 keeps these subscribers
+		for _, id := range []string{"a", "b"} {
+			c, _ := x.Node(2).Connect(scenario.Persistent(id))
+			c.Close()
+		}
+		for range 200 {
+			pub.Publish(packet.Publish{Topic: "t"})
+			scenario.Sleep(10 * time.Millisecond)
+		}
+		x.Heal()
+		scenario.ExpectAtRest(t, x, 3)
+	})
+}

@@ -144,3 +144,32 @@ func TestBacklog_Panics(t *testing.T) {
 		t.Errorf("got %+v", p)
 	}
 }
+
+// TestDeliver_MatchedBeforeCleanStart: a message that was matched with a session does not reach the one that replaces it. One for a
+// share group goes to another member.
+func TestDeliver_MatchedBeforeCleanStart(t *testing.T) {
+	b := brokertest.Start(t, brokertest.Options{})
+	con := packet.Connect{ClientID: "s", CleanStart: true, HasSessionExpiry: true, SessionExpiry: 1000}
+	old, _ := b.Connect(con)
+	old.Subscribe(mqtt.AtLeastOnce, "t", "$share/g/t")
+	member, _ := b.Connect(packet.Connect{ClientID: "member"})
+	member.Subscribe(mqtt.AtLeastOnce, "$share/g/t")
+	matched, at := b.Registry.Get(mqtt.SessionKey{ClientID: "s"}), time.Now()
+
+	c, _ := b.Connect(con)
+	c.Subscribe(mqtt.AtLeastOnce, "new")
+	var batch store.Batch
+	for _, x := range []struct {
+		topic string
+		share *mqtt.Share
+	}{{"t", nil}, {"t", &mqtt.Share{Name: "g", Filter: "t"}}, {"new", nil}} {
+		m := &mqtt.Message{Topic: x.topic, QoS: mqtt.AtLeastOnce}
+		matched.Deliver(at, packet.Single(m), mqtt.Delivery{QoS: m.QoS, Share: x.share}, mqtt.Offline, &batch)
+	}
+	batch.Submit(b.Store, func(error) {})
+	matched.Flush(at)
+	if got := c.Take().Topic; got != "new" {
+		t.Errorf("the new session got %s", got)
+	}
+	member.Take()
+}

@@ -224,6 +224,11 @@ func (s *State) revoked(msg *mqtt.Message, share *mqtt.Share, f Filter) (is bool
 	return (is || s.ended.Overflow) && !s.subscribes(it, f) && (is || !f.MaySubscribe(it.Message.Topic))
 }
 
+// MaySubscribeTo reports whether an active subscription delivers a message. Of a session with many it may report that wrongly.
+func (s *State) MaySubscribeTo(m *mqtt.Message, share *mqtt.Share) bool {
+	return share == nil && s.SubscriptionCount() > maxScan || s.subscribes(&mqtt.Queued{Message: m, Delivery: mqtt.Delivery{Share: share}}, nil)
+}
+
 // subscribes reports whether an active subscription delivers a message.
 func (s *State) subscribes(it *mqtt.Queued, f Filter) bool {
 	if share := it.Delivery.Share; share != nil {

@@ -57,7 +57,8 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 		if found {
 			to, found = r.nextMember(q, &g, x, permanently)
 		}
-		if !found {
+		// An offline member would drop it, and one whose session has ended or migrated would pass it back.
+		if !found || r.shared(it.Message, &g, to).QoS == mqtt.AtMostOnce && isOfflineHere(to.Subscriber) {
 			left = append(left, it)
 			continue
 		}
@@ -162,6 +163,12 @@ func hasRoom(s Subscriber, m *mqtt.Message, d mqtt.Delivery) bool {
 		return d.QoS == mqtt.AtMostOnce || s.HasSpareRoom(m, d)
 	}
 	return true
+}
+
+// isOfflineHere reports whether a subscriber is a session of this node without a connection.
+func isOfflineHere(s Subscriber) bool {
+	_, local := s.(Queue)
+	return local && s.Readiness() <= mqtt.Offline
 }
 
 // mayGetRoom reports whether waiting helps if a subscriber has no room. What does not fit into an empty queue never will.

@@ -196,7 +196,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 			after = max(after, c.st.Number())
 		}
 		c.begin(now, after)
-		work.fresh = true
+		work.fresh, c.replaced = true, ends
 	}
 	if c.will != nil || n.Will != nil {
 		c.beginWillWrite(&work)

@@ -68,6 +68,7 @@ type Client struct {
 	online      bool            // conn was accepted
 	dirty       bool            // a call of Flush is pending
 	dead        bool            // no longer in the registry
+	replaced    bool            // the session has replaced an earlier one of this Client, see stray
 	flushTicket uint32          // number of the batch after whose submission Flush will be called
 	pending     *pendingWork    // nil unless work is pending
 	reservation uint64          // of the last connection that was attached
@@ -207,6 +208,7 @@ type destination uint8
 
 const (
 	sessionEnded    destination = iota // the session has ended
+	sessionReplaced                    // it has ended, and the client has a new one
 	connection                         // needs a flush
 	dirtyConnection                    // a flush is pending already
 	refused                            // dropped because the queue is full
@@ -298,16 +300,26 @@ func (c *Client) deliverEnded(now time.Time, m *mqtt.Message, d mqtt.Delivery, b
 		return false
 	}
 	if ending && d.QoS > mqtt.AtMostOnce {
-		c.reg.Store.Commit(&store.Batch{Sync: true}, b.AddDependency()) // follows that of expireAhead
+		c.awaitEnd(b)
 	}
-	if d.Share == nil {
-		c.reg.Dropped(c.key, m, mqtt.DropSessionEnded)
-		return false
-	}
-	if d.QoS > mqtt.AtMostOnce { // or two such members would pass the message back and forth
+	if d.Share != nil && d.QoS > mqtt.AtMostOnce { // or two such members would pass it back and forth; QoS 0 goes only to online members
 		c.Lock()
 		c.reg.Unsubscribe(c, mqtt.Subscription{ShareName: d.Share.Name, Filter: d.Share.Filter})
 		c.Unlock()
+	}
+	return c.passOrDrop(now, m, d, b)
+}
+
+// awaitEnd makes b wait for the commit of expireAhead, without which a crash would revive the session.
+func (c *Client) awaitEnd(b *store.Batch) {
+	c.reg.Store.Commit(&store.Batch{Sync: true}, b.AddDependency())
+}
+
+// passOrDrop gives a message of an ended session to another member of its share group, or drops it. It reports whether Flush must be called.
+func (c *Client) passOrDrop(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (flush bool) {
+	if d.Share == nil {
+		c.reg.Dropped(c.key, m, mqtt.DropSessionEnded)
+		return false
 	}
 	others := c.reg.HandOver(now, c, true, []mqtt.Queued{{Message: m, Delivery: d}}, b)
 	c.Lock()

@@ -30,12 +30,39 @@ func (c *Client) DeliverAdmitted(now time.Time, m *mqtt.Message, d mqtt.Delivery
 	o := func() outcome {
 		c.Lock()
 		defer c.Unlock()
-		if !c.acceptsDelivery(m, d) {
-			return outcome{to: expected}
-		}
-		return c.deliverLocked(now, m, d, true, b)
+		return c.deliverRouted(now, m, d, true, b)
 	}()
 	return c.delivered(now, m, d, b, o)
+}
+
+// deliverMoved is Deliver for a message that an operator moves, and that therefore has no subscription. The caller calls Flush.
+func (c *Client) deliverMoved(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
+	o := func() outcome {
+		c.Lock()
+		defer c.Unlock()
+		if c.replaced && c.conn != nil && !c.online { // the commit that deletes the earlier session may still follow b
+			return c.deliverRouted(now, m, d, false, b)
+		}
+		return c.deliverLocked(now, m, d, false, b)
+	}()
+	c.delivered(now, m, d, b, o)
+}
+
+// deliverRouted is deliverLocked for a message from the router.
+func (c *Client) deliverRouted(now time.Time, m *mqtt.Message, d mqtt.Delivery, admitted bool, b *store.Batch) outcome {
+	switch {
+	case !c.acceptsDelivery(m, d):
+		return outcome{to: expected}
+	case c.replaced && c.stray(now, m, d):
+		return outcome{to: sessionReplaced}
+	}
+	return c.deliverLocked(now, m, d, admitted, b)
+}
+
+// stray reports whether the router has matched a message with the session that this one has replaced. The new client may have no
+// permission for it, and the deletion of the earlier session could remove it from the store. Called with the lock held.
+func (c *Client) stray(now time.Time, m *mqtt.Message, d mqtt.Delivery) bool {
+	return !c.dead && now.Unix() <= int64(c.st.Since)+1 && !c.st.MaySubscribeTo(m, d.Share) // routing has begun at now
 }
 
 // deliverSome delivers messages from the given one on until one needs work without the lock, the
@@ -55,11 +82,7 @@ func (c *Client) deliverSome(now time.Time, burst *packet.Burst, from int, d mqt
 	}
 	ready = true
 	for ready && from+n < burst.Count && (o.to == dirtyConnection || n == 0) {
-		if m := burst.Message(from + n); c.acceptsDelivery(m, d) {
-			o = c.deliverLocked(now, m, d, false, b)
-		} else {
-			o = outcome{to: expected}
-		}
+		o = c.deliverRouted(now, burst.Message(from+n), d, false, b)
 		n++
 		ready = least <= mqtt.Offline || c.readinessLocked() >= least
 	}
@@ -69,7 +92,8 @@ func (c *Client) deliverSome(now time.Time, burst *packet.Burst, from int, d mqt
 // deliverWhole gives the connection a whole burst of QoS 0, which then needs no copy of its messages, unless the connection refuses it.
 func (c *Client) deliverWhole(now time.Time, burst *packet.Burst, d mqtt.Delivery) bool {
 	return burst.Packets != nil && burst.QoS == mqtt.AtMostOnce && d.QoS == mqtt.AtMostOnce &&
-		!c.dead && c.online && c.pending == nil && !c.forbids(burst.Template.Topic) && c.conn.DeliverBurst(now, burst, d)
+		!c.dead && c.online && c.pending == nil && !c.forbids(burst.Template.Topic) &&
+		!(c.replaced && c.stray(now, burst.Template, d)) && c.conn.DeliverBurst(now, burst, d)
 }
 
 // delivered completes a delivery without the lock: hooks, counters, and messages for an ended session.
@@ -79,6 +103,12 @@ func (c *Client) delivered(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *s
 	}
 	if o.to == sessionEnded {
 		return c.deliverEnded(now, m, d, b)
+	}
+	if o.to == sessionReplaced {
+		if d.QoS > mqtt.AtMostOnce && c.reg.HoldRoute != nil {
+			c.awaitEnd(b)
+		}
+		return c.passOrDrop(now, m, d, b)
 	}
 	if o.reason != mqtt.DropNone {
 		c.reg.Dropped(c.key, o.lost, o.reason)

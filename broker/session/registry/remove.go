@@ -155,7 +155,11 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 			d := mqtt.Delivery{QoS: it.Delivery.QoS, Retain: it.Delivery.Retain}
 			m := *it.Message
 			m.ID = 0 // else it could be mistaken for a duplicate of a message that was routed to the recipient
-			to.Deliver(now, packet.Single(&m), d, mqtt.Offline, &b)
+			if local, is := to.(*Client); is {
+				local.deliverMoved(now, &m, d, &b)
+			} else {
+				to.Deliver(now, packet.Single(&m), d, mqtt.Offline, &b)
+			}
 		}
 		n += i
 		if i < len(items) {
