@@ -629,7 +629,7 @@ func (b *Broker) reauthorizeWill(ctx context.Context, c *registry.Client, info *
 func (b *Broker) revoke(ctx context.Context, c *registry.Client, info *registry.Info, x hook.Revocation) int {
 	key := info.Key
 	changed, _, err := b.reauthorize(ctx, info.Username, key, x.Subscription)
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, registry.ErrMigrating) { // a migrating session is checked when its client connects
 		b.Log.Error("cannot remove some subscriptions that are no longer permitted", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "err", err, "remedy", "lunemq-admin session reauthorize")
 	}
 	if info.Client != nil && x.Connection(info.Client) && b.Server.DisconnectRevoked(c, info.Client) {

@@ -158,7 +158,7 @@ func (r commands) endAtRest(ctx context.Context, key mqtt.SessionKey, cleanup bo
 		case !cleanup || !here && !waited:
 			return false, nil
 		case !here || time.Since(began) >= migrationWait:
-			return false, errMigrating
+			return false, ErrMigrating
 		case !retry.Sleep(ctx, nextPoll(&polls)):
 			return false, ctx.Err()
 		}

@@ -35,17 +35,22 @@ func (c *Client) DeliverAdmitted(now time.Time, m *mqtt.Message, d mqtt.Delivery
 	return c.delivered(now, m, d, b, o)
 }
 
-// deliverMoved is Deliver for a message that an operator moves, and that therefore has no subscription. The caller calls Flush.
-func (c *Client) deliverMoved(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
-	o := func() outcome {
+// deliverMoved is Deliver for a message that an operator moves, and that therefore has no subscription. It returns false while the commit
+// that deletes an earlier session may still follow b. The caller calls Flush.
+func (c *Client) deliverMoved(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (taken bool) {
+	o, taken := func() (outcome, bool) {
 		c.Lock()
 		defer c.Unlock()
-		if c.replaced && c.conn != nil && !c.online { // the commit that deletes the earlier session may still follow b
-			return c.deliverRouted(now, m, d, false, b)
+		switch {
+		case c.replaced && c.conn != nil && !c.online:
+			return outcome{to: expected}, false
+		case !c.acceptsDelivery(m, d):
+			return outcome{to: expected}, true
 		}
-		return c.deliverLocked(now, m, d, false, b)
+		return c.deliverLocked(now, m, d, false, b), true
 	}()
 	c.delivered(now, m, d, b, o)
+	return taken
 }
 
 // deliverRouted is deliverLocked for a message from the router.

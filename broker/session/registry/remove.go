@@ -15,8 +15,8 @@ import (
 // editPage is the number of messages that are removed or moved in one commit, unless they reach session.LoadBytes first.
 const editPage = 1000
 
-// errMigrating is the error of commands while the session migrates to another node.
-var errMigrating = errors.New("the session is migrating between nodes; try again in a moment")
+// ErrMigrating is the error of commands while the session migrates to another node.
+var ErrMigrating = errors.New("the session is migrating between nodes; try again in a moment")
 
 // edit calls f for pages of the queued messages for which is returns true. Messages in flight stay.
 func (c *Client) edit(ctx context.Context, is func(*QueuedMessage) bool, f func(page []QueuedMessage) error) error {
@@ -54,7 +54,7 @@ func (c *Client) take(page []QueuedMessage, b *store.Batch) (items []mqtt.Queued
 	case c.dead:
 		return nil, nil
 	case c.migratingLocked() || c.st.HasGap():
-		return nil, errMigrating
+		return nil, ErrMigrating
 	}
 	type id struct {
 		number  uint64
@@ -109,8 +109,11 @@ func (c *Client) Discard(ctx context.Context, is func(*QueuedMessage) bool, reas
 	return n, err
 }
 
-// errFull ends a move when the receiving queue is full.
-var errFull = errors.New("the target queue is full; the remaining messages were not moved")
+// Errors that end a move.
+var (
+	errFull       = errors.New("the target queue is full; the remaining messages were not moved")
+	errConnecting = errors.New("the target client is just connecting; repeat the command for the remaining messages")
+)
 
 // Recipient receives the messages of queue move: a client of this node, or the link to another
 // node.
@@ -143,27 +146,29 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 			return err
 		}
 		if local, is := to.(*Client); is && local.migrating() {
-			return errMigrating
+			return ErrMigrating
 		}
 		var b store.Batch
 		c.Lock()
 		items, err := c.take(page, &b)
 		c.Unlock()
-		now, i := time.Now(), 0
+		now, i, stopped := time.Now(), 0, errFull
 		for ; i < len(items) && to.Room(); i++ {
 			it := &items[i]
 			d := mqtt.Delivery{QoS: it.Delivery.QoS, Retain: it.Delivery.Retain}
 			m := *it.Message
 			m.ID = 0 // else it could be mistaken for a duplicate of a message that was routed to the recipient
-			if local, is := to.(*Client); is {
-				local.deliverMoved(now, &m, d, &b)
-			} else {
+			if local, is := to.(*Client); !is {
 				to.Deliver(now, packet.Single(&m), d, mqtt.Offline, &b)
+				c.reg.Metrics.DeliveriesHandedOver.Inc(1) // the link counts a delivery of its own
+			} else if !local.deliverMoved(now, &m, d, &b) {
+				stopped = errConnecting
+				break
 			}
 		}
 		n += i
 		if i < len(items) {
-			err = errors.Join(err, errFull)
+			err = errors.Join(err, stopped)
 			for _, it := range c.giveBack(items[i:], &b) { // the session has ended, or the message has QoS 0
 				c.reg.Dropped(c.key, it.Message, mqtt.DropOperator)
 			}

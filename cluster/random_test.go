@@ -1,0 +1,318 @@
+package cluster_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/longtest"
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/client"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/delayed"
+	"github.com/lunemq/lunemq/broker/plugins/stream"
+	"github.com/lunemq/lunemq/broker/plugins/tenant"
+	"github.com/lunemq/lunemq/broker/plugins/workqueue"
+	"github.com/lunemq/lunemq/cluster/clustertest"
+	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
+)
+
+var firstSeed, seeds = flag.Int("first", 0, "first seed of TestRandomClients"), flag.Int("seeds", 0, "their number")
+
+// TestRandomClients: clients of two mountpoints, with the same few identifiers and topics, send random valid packets to random nodes. No
+// message crosses the mountpoints, no acknowledged one is lost, no error is logged, and afterwards the ledger is empty. A seed fixes the
+// options, but not the order of goroutines.
+//
+//	go test ./cluster -run RandomClients -args -seeds 500
+func TestRandomClients(t *testing.T) {
+	for i := range max(*seeds, longtest.Pick(4, 200)) {
+		seed := uint64(*firstSeed + i)
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { randomClients(t, seed) }) })
+	}
+}
+
+// failOnError fails the test for each line that a broker logs as an error, and discards the others.
+type failOnError struct{ testing.TB }
+
+func (t failOnError) Log(line ...any) {
+	if text := fmt.Sprint(line...); strings.Contains(text, "level=ERROR") {
+		t.Error(text)
+	}
+}
+
+// mountByUser admits each client to the mountpoint that its user name gives.
+type mountByUser struct{}
+
+func (mountByUser) AuthOnRegister(_ context.Context, q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	return hook.Accept, &hook.RegisterResult{Key: &mqtt.SessionKey{Mountpoint: q.Client.Username, ClientID: q.Client.Key.ClientID}}
+}
+
+func (mountByUser) AuthOnSubscribe(context.Context, *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
+	return hook.Accept, nil
+}
+
+func (mountByUser) AuthOnPublish(context.Context, *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+	return hook.Accept, nil
+}
+
+const randomIDs = 6
+
+var (
+	randomTopics  = []string{"a", "a/b", "a/stream", "a/queue"}
+	randomFilters = []string{"a", "a/b", "a/#", "a/+", "$share/g/a/#", "$share/g/a/b", "$share/h/a/#", "$share/j/job", "$share/j/job"}
+)
+
+// crowd has the clients of one mountpoint.
+type crowd struct {
+	t          *testing.T
+	nodes      *clustertest.Nodes
+	size       int
+	mountpoint string
+	limited    bool // queues may drop messages
+	end        time.Time
+
+	mu       sync.Mutex
+	promised map[string]bool // by topic and payload: a message for job or t, whose publisher has its acknowledgement
+	received map[string]bool // and one that a subscriber has acknowledged
+}
+
+func randomClients(t *testing.T, seed uint64) {
+	r := rand.New(rand.NewPCG(seed, 0))
+	size := []int{3, 1, 3, 3}[seed%4]
+	o := clustertest.Options{Seed: seed, Latency: oneOf(r, 0, time.Millisecond, 10*time.Millisecond), DiskLatency: oneOf(r, 0, 5*time.Millisecond),
+		QueuePage: oneOf(r, 0, 1<<10), StormSize: oneOf(r, 0, 2),
+		Set: []string{"log.console.level=error", "allow_anonymous=off", "plugins.mount=on", "queue_type=" + oneOf(r, "fifo", "fifo", "lifo"),
+			"shared_subscription_policy=" + oneOf(r, "prefer_local", "random", "prefer_online_before_local"),
+			"shared_subscription_strategy=" + oneOf(r, "round_robin", "round_robin", "hash_clientid", "hash_topic", "sticky"),
+			"overlapping_subscriptions=" + oneOf(r, "merge", "each"), "upgrade_outgoing_qos=" + oneOf(r, "off", "off", "on"),
+			"stream.s.topic=a/stream", "stream.s.mountpoint=acme", "queue.q.topic=a/queue", "queue.q.mountpoint=acme"},
+		Plugins: func() []broker.Plugin {
+			return []broker.Plugin{brokertest.Hooks("mount", mountByUser{}), tenant.Plugin(), stream.Plugin(), workqueue.Plugin(), delayed.Plugin()}
+		}}
+	if size > 1 && r.IntN(2) == 0 {
+		o.Failover, o.FailoverAfter = 3*scenario.FailoverAfter, scenario.FailoverAfter
+	}
+	limit, quota := -1, "unlimited"
+	if r.IntN(3) == 0 {
+		limit, quota = 5, oneOf(r, "unlimited", "20kB")
+	}
+	o.Set = append(o.Set, fmt.Sprint("max_offline_messages=", limit), fmt.Sprint("max_online_messages=", limit),
+		"queue_when_full="+oneOf(r, "drop_new", "drop_oldest", "refuse"))
+	t.Logf("%d nodes, quota %s, %+v", size, quota, o)
+	x := clustertest.Open(failOnError{t}, size, o)
+	if got := x.Node(1).Broker.Admin("tenant add mountpoint=acme max_queued_bytes=" + quota); !strings.HasPrefix(got, "Done") {
+		t.Fatal(got)
+	}
+	scenario.Sleep(o.FailoverAfter)
+
+	var all sync.WaitGroup
+	if size > 1 && r.IntN(2) == 0 {
+		own := rand.New(rand.NewPCG(r.Uint64(), 0))
+		all.Go(func() {
+			for range 8 {
+				scenario.Sleep(time.Duration(own.IntN(1000)) * time.Millisecond)
+				a := own.IntN(3)
+				x.Sever(1+a, 1+(a+1)%3)
+			}
+		})
+	}
+	for _, mountpoint := range []string{"acme", "beta"} {
+		c := &crowd{t: t, nodes: x, size: size, mountpoint: mountpoint, limited: limit > 0, promised: map[string]bool{}, received: map[string]bool{}}
+		own := rand.New(rand.NewPCG(r.Uint64(), 0))
+		all.Go(func() { c.run(own) })
+	}
+	all.Wait()
+	scenario.Sleep(time.Minute)
+	scenario.ExpectAtRest(t, x, size)
+	for i := range size {
+		for _, pool := range x.Node(i + 1).Ledger.Pools() {
+			name := pool.Budget().Name
+			if n := pool.UsedIn("acme") + pool.UsedIn("beta"); n != 0 && !outlastsClients(name) {
+				t.Errorf("node %d: the pool %s still has %d", i+1, name, n)
+			}
+		}
+	}
+}
+
+// outlastsClients reports whether a pool may have charges when all sessions have ended.
+func outlastsClients(pool string) bool {
+	for _, prefix := range []string{"stream.", "queue.", "workqueue_leases", "retained", "cluster_", "tenant_memory", "tenant_replicated", "audit_"} {
+		if strings.HasPrefix(pool, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+func oneOf[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
+
+func (c *crowd) run(r *rand.Rand) {
+	keeper := c.insist(r, scenario.Persistent("keeper"), 1)
+	_ = keeper.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "t", QoS: 1}, {Filter: "$share/j/job", QoS: 1}}})
+	scenario.Sleep(time.Second)
+	c.end = time.Now().Add(3 * time.Second)
+
+	var all sync.WaitGroup
+	repeat := func(f func(*rand.Rand)) {
+		own := rand.New(rand.NewPCG(r.Uint64(), 0))
+		all.Go(func() {
+			for time.Now().Before(c.end) {
+				f(own)
+				scenario.Sleep(oneOf(own, 0, time.Millisecond, 20*time.Millisecond))
+			}
+		})
+	}
+	for range 5 {
+		repeat(c.misbehave)
+	}
+	repeat(c.publish)
+	if r.IntN(2) == 0 {
+		repeat(c.administer)
+	}
+	repeat(func(r *rand.Rand) {
+		keeper.Close()
+		scenario.Sleep(oneOf(r, 0, 200*time.Millisecond))
+		keeper = c.insist(r, scenario.Persistent("keeper"), 1)
+		scenario.Sleep(oneOf(r, time.Millisecond, 100*time.Millisecond))
+	})
+	all.Wait()
+
+	for i := range randomIDs {
+		c.insist(r, packet.Connect{ClientID: fmt.Sprint("c", i), CleanStart: true}, 1).Close()
+	}
+	scenario.Sleep(time.Minute)
+	c.mu.Lock()
+	for m := range c.promised {
+		if !c.received[m] && !c.limited {
+			c.t.Errorf("%s is lost", m)
+		}
+	}
+	c.mu.Unlock()
+	c.insist(r, packet.Connect{ClientID: "keeper", CleanStart: true}, 1).Close()
+}
+
+// connect connects to a random node, and returns nil if that fails. The client then answers so great a part of the packets.
+func (c *crowd) connect(r *rand.Rand, p packet.Connect, answered float64) *client.Conn {
+	p.Version, p.Username, p.HasUsername = mqtt.V5, c.mountpoint, true
+	if answered < 1 && r.IntN(3) == 0 {
+		p.Version = mqtt.V311
+	}
+	conn := client.New(c.nodes.Node(1+r.IntN(c.size)).Dial(), p.Version)
+	if ack, err := conn.Connect(&p); err != nil || ack.Code.IsError() {
+		conn.Close()
+		return nil
+	}
+	go c.answer(conn, rand.New(rand.NewPCG(r.Uint64(), 0)), answered)
+	return conn
+}
+
+func (c *crowd) insist(r *rand.Rand, p packet.Connect, answered float64) *client.Conn {
+	for range 100 {
+		if conn := c.connect(r, p, answered); conn != nil {
+			return conn
+		}
+		scenario.Sleep(100 * time.Millisecond)
+	}
+	panic(p.ClientID + " cannot connect")
+}
+
+func (c *crowd) answer(conn *client.Conn, r *rand.Rand, answered float64) {
+	for {
+		p, err := conn.Receive()
+		if err != nil {
+			return
+		}
+		m, is := p.(*packet.Publish)
+		if is && len(m.Payload) > 0 && !strings.HasPrefix(string(m.Payload), c.mountpoint) {
+			c.t.Errorf("a client of %s got %.20s", c.mountpoint, m.Payload)
+		}
+		if ack := client.Answer(p); ack != nil && r.Float64() < answered {
+			if is {
+				c.note(c.received, m)
+			}
+			_, _ = conn.Write(ack.Append(nil, conn.Version))
+		}
+	}
+}
+
+func (c *crowd) note(in map[string]bool, m *packet.Publish) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	in[fmt.Sprintf("%s %.30s", m.Topic, m.Payload)] = true
+}
+
+// publish sends some messages that must not be lost.
+func (c *crowd) publish(r *rand.Rand) {
+	conn := client.New(c.nodes.Node(1+r.IntN(c.size)).Dial(), mqtt.V5)
+	defer conn.Close()
+	_, err := conn.Connect(&packet.Connect{Version: mqtt.V5, ClientID: "publisher", CleanStart: true, Username: c.mountpoint, HasUsername: true})
+	for i := 0; i < 20 && err == nil; i++ {
+		m := &packet.Publish{Topic: oneOf(r, "job", "job", "t"), QoS: 1, PacketID: 1, Payload: fmt.Append(nil, c.mountpoint, r.Uint64())}
+		_ = conn.Send(m)
+		var p packet.Packet
+		if p, err = conn.Receive(); err == nil && p.Type() == packet.TypePuback && !p.(*packet.Puback).Code.IsError() {
+			c.note(c.promised, m)
+		}
+		scenario.Sleep(oneOf(r, 0, time.Millisecond))
+	}
+}
+
+// administer runs a command that leaves the messages of publish alone.
+func (c *crowd) administer(r *rand.Rand) {
+	id := func() string { return fmt.Sprint("c", r.IntN(randomIDs)) }
+	filter := oneOf(r, randomFilters[:7]...)
+	c.nodes.Node(1 + r.IntN(c.size)).Broker.Admin(oneOf(r, "queue move --yes topic=a/# to="+id(), "queue drop --yes topic=a/#", "queue peek",
+		"session disconnect", "session disconnect --cleanup", "session subscribe topic="+filter, "session unsubscribe topic="+filter,
+		"session reauthorize username="+c.mountpoint) + " client-id=" + id() + " --mountpoint=" + c.mountpoint)
+	scenario.Sleep(10 * time.Millisecond)
+}
+
+// misbehave makes one connection.
+func (c *crowd) misbehave(r *rand.Rand) {
+	p := packet.Connect{ClientID: fmt.Sprint("c", r.IntN(randomIDs)), CleanStart: r.IntN(5) == 0,
+		SessionExpiry: oneOf[uint32](r, 0, 1, 600, 600), HasSessionExpiry: true, ReceiveMaximum: oneOf[uint16](r, 0, 1)}
+	if r.IntN(3) == 0 {
+		p.Will = &packet.Will{Topic: oneOf(r, "a", "a/queue", "$delayed/1/a/b"), Payload: []byte(c.mountpoint), QoS: mqtt.QoS(r.IntN(3)),
+			Retain: r.IntN(2) == 0, Delay: oneOf[uint32](r, 0, 1)}
+	}
+	conn := c.connect(r, p, oneOf(r, 0, 0.7, 0.999))
+	if conn == nil {
+		return
+	}
+	defer conn.Close()
+	filters := randomFilters
+	if c.mountpoint == "acme" {
+		filters = append([]string{"$stream/s", "$queue/q"}, filters...)
+	}
+	for id := range uint16(r.IntN(20)) {
+		var next packet.Packet
+		switch filter, q := oneOf(r, filters...), mqtt.QoS(r.IntN(3)); r.IntN(6) {
+		case 0, 1:
+			if strings.HasSuffix(filter, "job") {
+				q = 1
+			}
+			next = &packet.Subscribe{PacketID: 100 + id, Topics: []packet.TopicFilter{{Filter: filter, QoS: q}}}
+		case 2:
+			next = &packet.Unsubscribe{PacketID: 100 + id, Filters: []string{filter}}
+		default:
+			next = &packet.Publish{Topic: oneOf(r, "", "", "", "$delayed/1/") + oneOf(r, randomTopics...), QoS: q, PacketID: uint16(min(q, 1)) * (1 + id),
+				Retain: r.IntN(4) == 0, MessageExpiry: 1, HasMessageExpiry: r.IntN(4) == 0, Payload: []byte(strings.Repeat(c.mountpoint, oneOf(r, 0, 1, 500)))}
+		}
+		if _, err := conn.Write(next.Append(nil, conn.Version)); err != nil {
+			return
+		}
+		scenario.Sleep(oneOf(r, 0, 0, time.Millisecond, 20*time.Millisecond))
+	}
+	if r.IntN(2) == 0 {
+		_, _ = conn.Write((&packet.Disconnect{HasSessionExpiry: r.IntN(4) == 0}).Append(nil, conn.Version))
+	}
+}
