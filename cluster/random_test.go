@@ -40,17 +40,43 @@ func TestRandomClients(t *testing.T) {
 	}
 }
 
-// failOnError fails the test for each line that a broker logs as an error, and discards the others.
+// failOnError fails the test for each error that a broker logs, except about the links that the test cuts. It discards other lines.
 type failOnError struct{ testing.TB }
 
 func (t failOnError) Log(line ...any) {
-	if text := fmt.Sprint(line...); strings.Contains(text, "level=ERROR") {
+	if text := fmt.Sprint(line...); strings.Contains(text, "level=ERROR") && !strings.Contains(text, "alarm=node_down") {
 		t.Error(text)
 	}
 }
 
+// trails records what happens to each message, for the report of a loss.
+type trails struct {
+	mu     sync.Mutex
+	events map[string][]string // by nameOf
+}
+
+func nameOf(topic string, payload []byte) string { return fmt.Sprintf("%s %.30s", topic, payload) }
+
+func (x *trails) add(topic string, payload []byte, event ...any) {
+	if topic != "job" && topic != "t" {
+		return
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	name := nameOf(topic, payload)
+	x.events[name] = append(x.events[name], time.Now().Format("04:05.000 ")+fmt.Sprintln(event...))
+}
+
+func (x *trails) OnMessageDrop(d *hook.Drop) {
+	x.add(d.Message.Topic, d.Message.Payload, "dropped for", d.Key.ClientID, d.Reason)
+}
+
+func (x *trails) OnOfflineMessage(key mqtt.SessionKey, _ mqtt.Delivery, m *mqtt.Message) {
+	x.add(m.Topic, m.Payload, "queued for", key.ClientID)
+}
+
 // mountByUser admits each client to the mountpoint that its user name gives.
-type mountByUser struct{}
+type mountByUser struct{ *trails }
 
 func (mountByUser) AuthOnRegister(_ context.Context, q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
 	return hook.Accept, &hook.RegisterResult{Key: &mqtt.SessionKey{Mountpoint: q.Client.Username, ClientID: q.Client.Key.ClientID}}
@@ -78,6 +104,7 @@ type crowd struct {
 	size       int
 	mountpoint string
 	limited    bool // queues may drop messages
+	trails     *trails
 	end        time.Time
 
 	mu       sync.Mutex
@@ -87,7 +114,7 @@ type crowd struct {
 
 func randomClients(t *testing.T, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 0))
-	size := []int{3, 1, 3, 3}[seed%4]
+	size, trail := []int{3, 1, 3, 3}[seed%4], &trails{events: map[string][]string{}}
 	o := clustertest.Options{Seed: seed, Latency: oneOf(r, 0, time.Millisecond, 10*time.Millisecond), DiskLatency: oneOf(r, 0, 5*time.Millisecond),
 		QueuePage: oneOf(r, 0, 1<<10), StormSize: oneOf(r, 0, 2),
 		Set: []string{"log.console.level=error", "allow_anonymous=off", "plugins.mount=on", "queue_type=" + oneOf(r, "fifo", "fifo", "lifo"),
@@ -96,7 +123,7 @@ func randomClients(t *testing.T, seed uint64) {
 			"overlapping_subscriptions=" + oneOf(r, "merge", "each"), "upgrade_outgoing_qos=" + oneOf(r, "off", "off", "on"),
 			"stream.s.topic=a/stream", "stream.s.mountpoint=acme", "queue.q.topic=a/queue", "queue.q.mountpoint=acme"},
 		Plugins: func() []broker.Plugin {
-			return []broker.Plugin{brokertest.Hooks("mount", mountByUser{}), tenant.Plugin(), stream.Plugin(), workqueue.Plugin(), delayed.Plugin()}
+			return []broker.Plugin{brokertest.Hooks("mount", mountByUser{trail}), tenant.Plugin(), stream.Plugin(), workqueue.Plugin(), delayed.Plugin()}
 		}}
 	if size > 1 && r.IntN(2) == 0 {
 		o.Failover, o.FailoverAfter = 3*scenario.FailoverAfter, scenario.FailoverAfter
@@ -126,7 +153,8 @@ func randomClients(t *testing.T, seed uint64) {
 		})
 	}
 	for _, mountpoint := range []string{"acme", "beta"} {
-		c := &crowd{t: t, nodes: x, size: size, mountpoint: mountpoint, limited: limit > 0, promised: map[string]bool{}, received: map[string]bool{}}
+		c := &crowd{t: t, nodes: x, size: size, mountpoint: mountpoint, limited: limit > 0, trails: trail,
+			promised: map[string]bool{}, received: map[string]bool{}}
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
 		all.Go(func() { c.run(own) })
 	}
@@ -193,7 +221,9 @@ func (c *crowd) run(r *rand.Rand) {
 	c.mu.Lock()
 	for m := range c.promised {
 		if !c.received[m] && !c.limited {
-			c.t.Errorf("%s is lost", m)
+			c.trails.mu.Lock()
+			c.t.Errorf("%s is lost:\n%s", m, strings.Join(c.trails.events[m], ""))
+			c.trails.mu.Unlock()
 		}
 	}
 	c.mu.Unlock()
@@ -211,7 +241,7 @@ func (c *crowd) connect(r *rand.Rand, p packet.Connect, answered float64) *clien
 		conn.Close()
 		return nil
 	}
-	go c.answer(conn, rand.New(rand.NewPCG(r.Uint64(), 0)), answered)
+	go c.answer(conn, p.ClientID, rand.New(rand.NewPCG(r.Uint64(), 0)), answered)
 	return conn
 }
 
@@ -225,7 +255,7 @@ func (c *crowd) insist(r *rand.Rand, p packet.Connect, answered float64) *client
 	panic(p.ClientID + " cannot connect")
 }
 
-func (c *crowd) answer(conn *client.Conn, r *rand.Rand, answered float64) {
+func (c *crowd) answer(conn *client.Conn, id string, r *rand.Rand, answered float64) {
 	for {
 		p, err := conn.Receive()
 		if err != nil {
@@ -234,6 +264,9 @@ func (c *crowd) answer(conn *client.Conn, r *rand.Rand, answered float64) {
 		m, is := p.(*packet.Publish)
 		if is && len(m.Payload) > 0 && !strings.HasPrefix(string(m.Payload), c.mountpoint) {
 			c.t.Errorf("a client of %s got %.20s", c.mountpoint, m.Payload)
+		}
+		if is {
+			c.trails.add(m.Topic, m.Payload, "sent to", id, conn.RemoteAddr(), conn.Version)
 		}
 		if ack := client.Answer(p); ack != nil && r.Float64() < answered {
 			if is {
@@ -247,7 +280,7 @@ func (c *crowd) answer(conn *client.Conn, r *rand.Rand, answered float64) {
 func (c *crowd) note(in map[string]bool, m *packet.Publish) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	in[fmt.Sprintf("%s %.30s", m.Topic, m.Payload)] = true
+	in[nameOf(m.Topic, m.Payload)] = true
 }
 
 // publish sends some messages that must not be lost.
@@ -260,6 +293,7 @@ func (c *crowd) publish(r *rand.Rand) {
 		_ = conn.Send(m)
 		var p packet.Packet
 		if p, err = conn.Receive(); err == nil && p.Type() == packet.TypePuback && !p.(*packet.Puback).Code.IsError() {
+			c.trails.add(m.Topic, m.Payload, "acknowledged by", conn.RemoteAddr())
 			c.note(c.promised, m)
 		}
 		scenario.Sleep(oneOf(r, 0, time.Millisecond))
