@@ -128,6 +128,12 @@ func (h *Host) OpenTopics(filters map[string][]string) {
 // caller must not change m afterwards.
 func (h *Host) Publish(now time.Time, m *mqtt.Message) error { return h.publisher.Publish(now, m) }
 
+// Send gives a QoS 0 message to one client of this node, which should subscribe to the topic, and to nobody else. Use it instead of Publish
+// for an answer that any client can trigger: the fan-out of Publish is not paced. It does not block, and must not be called with a client's lock held.
+func (h *Host) Send(to mqtt.SessionKey, topic string, payload []byte) {
+	h.broker.core.Registry.Send(time.Now(), to, &mqtt.Message{Mountpoint: to.Mountpoint, Topic: topic, Payload: payload})
+}
+
 // Request is an in-process client that publishes for a user without a session, and so does not take over the
 // session of its client identifier. It passes all other checks of a network client.
 type Request = conn.Local

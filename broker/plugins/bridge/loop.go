@@ -235,15 +235,15 @@ func (s *Bridges) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Ve
 
 // OnSubscribe implements hook.OnSubscribe. It answers queryID.
 func (s *Bridges) OnSubscribe(q *hook.Subscribe) {
-	for _, t := range q.Topics {
-		if brokerID, ok := queriedBrokerID(t.Filter); ok {
-			if brokerID != s.brokerID {
-				s.addPeer(strings.Clone(brokerID), peerClient{key: q.Client.Key})
-			}
-			// The broker logs and counts a refusal.
-			_ = s.host.Publish(time.Now(), &mqtt.Message{Mountpoint: q.Client.Key.Mountpoint,
-				Topic: t.Filter, Payload: []byte(s.brokerID)})
+	if !q.Client.Bridge || len(q.Topics) != 1 {
+		return
+	}
+	filter := q.Topics[0].Filter
+	if brokerID, ok := queriedBrokerID(filter); ok {
+		if brokerID != s.brokerID {
+			s.addPeer(strings.Clone(brokerID), peerClient{key: q.Client.Key})
 		}
+		s.host.Send(q.Client.Key, strings.Clone(filter), []byte(s.brokerID))
 	}
 }
 

@@ -111,3 +111,15 @@ func TestGreeting_Impostor(t *testing.T) {
 		})
 	}
 }
+
+// TestGreeting_OnlyTheAskerIsAnswered: otherwise a SUBSCRIBE would cause a fan-out that nothing paces.
+func TestGreeting_OnlyTheAskerIsAnswered(t *testing.T) {
+	b, _ := start(t, brokertest.Options{ACL: "topic $lunemq-bridge/#"}, nowhere)
+	other, _ := b.Connect(packet.Connect{ClientID: "other"})
+	other.Subscribe(0, "$lunemq-bridge/+")
+	c, _ := b.Connect(packet.Connect{Version: mqtt.V311, Bridge: true, ClientID: "asker", CleanStart: true})
+	c.Subscribe(0, "$lunemq-bridge/ONE")
+	c.Take()
+	other.Quiet()
+	b.Balanced()
+}

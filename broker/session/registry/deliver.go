@@ -25,6 +25,17 @@ func (c *Client) Deliver(now time.Time, burst *packet.Burst, d mqtt.Delivery, le
 	return n, flush
 }
 
+// Send delivers a QoS 0 message to one client, if it has a session here, without the router. Called without any lock.
+func (r *Registry) Send(now time.Time, key mqtt.SessionKey, m *mqtt.Message) {
+	if c := r.Get(key); c != nil {
+		var b store.Batch
+		r.Metrics.DeliveriesMade.Inc(1)
+		c.Deliver(now, packet.Single(m), mqtt.Delivery{}, mqtt.Offline, &b)
+		r.commit(&b, nil)
+		c.Flush(now)
+	}
+}
+
 // DeliverAdmitted implements router.Queue.
 func (c *Client) DeliverAdmitted(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (flush bool) {
 	o := func() outcome {
