@@ -76,7 +76,7 @@ func (x *trails) OnOfflineMessage(key mqtt.SessionKey, _ mqtt.Delivery, m *mqtt.
 }
 
 // mountByUser admits each client to the mountpoint that its user name gives.
-type mountByUser struct{ *trails }
+type mountByUser struct{}
 
 func (mountByUser) AuthOnRegister(_ context.Context, q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
 	return hook.Accept, &hook.RegisterResult{Key: &mqtt.SessionKey{Mountpoint: q.Client.Username, ClientID: q.Client.Key.ClientID}}
@@ -117,13 +117,16 @@ func randomClients(t *testing.T, seed uint64) {
 	size, trail := []int{3, 1, 3, 3}[seed%4], &trails{events: map[string][]string{}}
 	o := clustertest.Options{Seed: seed, Latency: oneOf(r, 0, time.Millisecond, 10*time.Millisecond), DiskLatency: oneOf(r, 0, 5*time.Millisecond),
 		QueuePage: oneOf(r, 0, 1<<10), StormSize: oneOf(r, 0, 2),
-		Set: []string{"log.console.level=error", "allow_anonymous=off", "plugins.mount=on", "queue_type=" + oneOf(r, "fifo", "fifo", "lifo"),
+		Set: []string{"log.console.level=error", "allow_anonymous=off", "plugins.mount=on",
+			"plugins.trails=" + oneOf(r, "on", "off"), // a hook for drops makes the broker read backlogs that it would only count
+			"queue_type=" + oneOf(r, "fifo", "fifo", "lifo"),
 			"shared_subscription_policy=" + oneOf(r, "prefer_local", "random", "prefer_online_before_local"),
 			"shared_subscription_strategy=" + oneOf(r, "round_robin", "round_robin", "hash_clientid", "hash_topic", "sticky"),
 			"overlapping_subscriptions=" + oneOf(r, "merge", "each"), "upgrade_outgoing_qos=" + oneOf(r, "off", "off", "on"),
 			"stream.s.topic=a/stream", "stream.s.mountpoint=acme", "queue.q.topic=a/queue", "queue.q.mountpoint=acme"},
 		Plugins: func() []broker.Plugin {
-			return []broker.Plugin{brokertest.Hooks("mount", mountByUser{trail}), tenant.Plugin(), stream.Plugin(), workqueue.Plugin(), delayed.Plugin()}
+			return []broker.Plugin{brokertest.Hooks("mount", mountByUser{}), brokertest.Hooks("trails", trail),
+				tenant.Plugin(), stream.Plugin(), workqueue.Plugin(), delayed.Plugin()}
 		}}
 	if size > 1 && r.IntN(2) == 0 {
 		o.Failover, o.FailoverAfter = 3*scenario.FailoverAfter, scenario.FailoverAfter

@@ -557,3 +557,28 @@ func TestShare_MigratedMembers(t *testing.T) {
 		scenario.ExpectAtRest(t, x, 3)
 	})
 }
+
+// TestShare_MatchedBeforeUnsubscribe: a message that reaches a session just after it has left the group still belongs to the group after a restart.
+func TestShare_MatchedBeforeUnsubscribe(t *testing.T) {
+	scenario.ThreeNodes(t, "", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		node := x.Node(1)
+		offlineMember(x, 2, "other")
+		c, _ := node.Connect(scenario.Persistent("c"))
+		c.Subscribe(1, "$share/g/a")
+		c.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{"$share/g/a"}})
+		brokertest.Await[*packet.Unsuback](c)
+		c.Close()
+		synctest.Wait()
+		var b store.Batch
+		m := &mqtt.Message{Topic: "a", QoS: 1, Payload: []byte("late")}
+		node.Registry.Get(mqtt.SessionKey{ClientID: "c"}).Deliver(time.Now(), packet.Single(m),
+			mqtt.Delivery{QoS: 1, Share: &mqtt.Share{Name: "g", Filter: "a"}}, mqtt.Offline, &b)
+		b.Submit(node.Store, func(error) {})
+		scenario.Quiesce()
+		node.Kill()
+		node.Start()
+		scenario.Converge(x)
+		scenario.Reconnect(t, node, scenario.CleanStart)
+		scenario.Expect(t, scenario.Reconnect(t, x.Node(2), scenario.Persistent("other")), "late")
+	})
+}

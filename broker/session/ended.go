@@ -21,7 +21,7 @@ type endedSubscriptions struct {
 	// Shared is set if one was a shared subscription, even if List had no room for it.
 	Shared bool `json:"shared,omitempty"`
 
-	revokedAt time.Time // of the last revocation in this process
+	revokedAt time.Time // of the last revocation in this process, or when a share group was left
 }
 
 type endedSubscription struct {
@@ -90,7 +90,7 @@ func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, rev
 	if !revoked {
 		e = (endedSubscription{sent, sub.QoS, sub.Requested, sub.ByHook, false})
 		if !s.MayHold(sub) {
-			return false
+			return sub.ShareName != "" && s.NoteLeftGroup(now) // one may still be being routed
 		}
 	}
 	l := ensure(&s.ended)
@@ -138,6 +138,13 @@ func (s *State) WithUnknownEnded(store func()) {
 	l.Overflow, l.Shared = true, true
 	store()
 	l.Overflow, l.Shared = overflow, shared
+}
+
+// NoteLeftGroup sets LeftGroup, for at least routingTime. It reports whether the session record must be stored again.
+func (s *State) NoteLeftGroup(now time.Time) (changed bool) {
+	l := ensure(&s.ended)
+	changed, l.Shared, l.revokedAt = !l.Shared, true, now
+	return changed
 }
 
 // LeftGroup reports whether the session may have messages of a share group that it has left.

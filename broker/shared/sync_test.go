@@ -16,6 +16,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+
 	"github.com/lunemq/lunemq/broker/retry"
 )
 
@@ -266,7 +268,7 @@ func TestFollow_AwaitsDeferredWork(t *testing.T) {
 		c.Watch(t.Context(), func(e Event) {
 			if !e.Initial {
 				done := c.Defer()
-				time.AfterFunc(time.Second, func() {
+				timetest.AfterFunc(time.Second, func() {
 					active.Store(true)
 					done()
 				})

@@ -3,6 +3,7 @@ package registry
 import (
 	"errors"
 	"slices"
+	"strings"
 	"time"
 	"unique"
 
@@ -341,8 +342,14 @@ func (v Migrations) EndArrival(now time.Time, key mqtt.SessionKey, limits queue.
 	if err != nil || !ok || rec == nil {
 		return errors.Join(errLost, err)
 	}
+	groups := map[mqtt.Share]bool{} // of its messages
 	read := func(f func(store.Entry) bool) ([]uint16, error) {
-		return r.Store.Queue(key, 0, func(e store.Entry) bool { return e.Number <= upTo && f(e) })
+		return r.Store.Queue(key, 0, func(e store.Entry) bool {
+			if g := e.Delivery.Share; g != nil && !groups[*g] {
+				groups[mqtt.Share{Name: strings.Clone(g.Name), Filter: strings.Clone(g.Filter)}] = true
+			}
+			return e.Number <= upTo && f(e)
+		})
 	}
 	if rec.Queue, err = store.Summarize(read); err != nil { // the store may have newer messages
 		return err
@@ -366,12 +373,27 @@ func (v Migrations) EndArrival(now time.Time, key mqtt.SessionKey, limits queue.
 			} else {
 				c.st.Push(it, queue.Limits{Messages: -1})
 			}
+			if g := it.Delivery.Share; g != nil {
+				groups[*g] = true
+			}
 		}
+		c.noteLeftGroups(now, groups)
 		c.st.Continue(last, false)
 		r.spreadIdentifiers(c.st)
 		r.Metrics.DeliveriesTakenOver.Inc(int64(taken))
 	})
 	return err
+}
+
+// noteLeftGroups is called with the share groups of the messages of a session that has arrived. An earlier owner may have forwarded one for a
+// group that the session had left, and it must still return there if the session ends. Called with the lock held.
+func (c *Client) noteLeftGroups(now time.Time, groups map[mqtt.Share]bool) {
+	for g := range groups {
+		if !c.st.InGroup(g) && c.st.NoteLeftGroup(now) {
+			c.st.NoteShared()
+			c.StoreRecord()
+		}
+	}
 }
 
 // CancelArrival removes a session that was to arrive, and deletes it in b. The node that keeps the

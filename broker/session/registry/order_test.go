@@ -63,6 +63,9 @@ func TestEnd_LateAppend(t *testing.T) {
 			}
 			c, d, submit := cleanStart(r, time.Hour)
 			submit()
+			c.Lock()
+			c.st.Subscribed("new", mqtt.Subscription{Filter: "new", QoS: mqtt.AtLeastOnce})
+			c.Unlock()
 			r.Detach(time.Now(), c, d, false)
 			deliver("new", &next)
 			next.Submit(r.Store, func(error) {})
