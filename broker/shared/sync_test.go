@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
-
 	"github.com/lunemq/lunemq/broker/retry"
 )
 

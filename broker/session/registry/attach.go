@@ -272,7 +272,9 @@ type followUp struct {
 	finished    func()                               // started by finish, see readEnded; may be nil
 	groups      []mqtt.Share                         // whose messages in the backlog go to other members
 	postponed   bool                                 // so do those in memory
-	held        []mqtt.Queued                        // messages of the session that has ended, see dropLate
+	// rescue is unsubmitted.rescue of this batch, and follows that of an earlier one. Either may be nil.
+	rescue, follows chan struct{}
+	held            []mqtt.Queued // messages of the session that has ended, see dropLate
 }
 
 // finish does the work in f: drops, hooks, receivers of the will. Called without any lock.

@@ -81,6 +81,8 @@ func (r *Registry) endSession(c *Client, f *followUp, b *store.Batch) {
 type unsubmitted struct {
 	count int
 	done  chan struct{} // closed when count reaches 0; nil while nobody waits
+	// rescue is closed when the last batch is submitted that takes messages for share groups out of the stored queue; nil = there is none.
+	rescue chan struct{}
 }
 
 // expectBatch delays the next Client of a key until batchSubmitted is called, because the batch would delete or replace
@@ -92,6 +94,11 @@ func (r *Registry) expectBatch(key mqtt.SessionKey, f *followUp) {
 	defer s.mu.Unlock()
 	u := s.unsubmitted[key]
 	u.count++
+	f.follows = u.rescue
+	if f.unread.Shared {
+		f.rescue = make(chan struct{})
+		u.rescue = f.rescue
+	}
 	s.unsubmitted[key] = u
 }
 
@@ -109,6 +116,9 @@ func (r *Registry) batchSubmitted(key mqtt.SessionKey, f *followUp) {
 		return
 	}
 	f.expected = false
+	if f.rescue != nil {
+		close(f.rescue)
+	}
 	s := r.at(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()

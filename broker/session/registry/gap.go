@@ -112,6 +112,7 @@ func (v Migrations) FillGap(key mqtt.SessionKey, entries []store.Entry, rest *se
 			c.setGap(rest, len(entries), bytes)
 			if len(groups) > 0 {
 				st.NoteShared()
+				c.noteLeftGroups(time.Now(), groups)
 			}
 			if rest == nil {
 				c.resumePassOn()

@@ -1,13 +1,16 @@
 package registry
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+	"unique"
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -79,6 +82,38 @@ func TestEnd_LateAppend(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestEnd_SecondDeletion: the end of a new session does not delete the stored queue of the one before, whose messages for share groups
+// have not left it yet.
+func TestEnd_SecondDeletion(t *testing.T) {
+	const messages = 2*session.LoadPage + 10
+	synctest.Test(t, func(t *testing.T) {
+		r, e := newTest()
+		defer r.Close()
+		var taken atomic.Int32
+		r.Redistribute = func(_ time.Time, _ *Client, _ postponeFunc, items []mqtt.Queued, _ *store.Batch) ([]mqtt.Queued, func()) {
+			taken.Add(int32(len(items)))
+			return nil, func() {}
+		}
+		c, d, _ := attach(r, e, time.Hour, nil)
+		r.Detach(time.Now(), c, d, false)
+		c.offline = unique.Make(queue.Limits{Messages: -1})
+		var b store.Batch
+		for range messages {
+			m := &mqtt.Message{Topic: "t", QoS: mqtt.AtLeastOnce}
+			c.Deliver(time.Now(), packet.Single(m), mqtt.Delivery{QoS: m.QoS, Share: &mqtt.Share{Name: "g"}}, mqtt.Offline, &b)
+		}
+		b.Submit(r.Store, func(error) {})
+		_, _, submit := cleanStart(r, time.Hour)
+		go r.Disconnect(time.Now(), c.key, mqtt.UseAnotherServer, true)
+		synctest.Wait()
+		submit()
+		<-time.After(time.Minute)
+		if taken.Load() != messages {
+			t.Errorf("other members have taken %d of %d messages", taken.Load(), messages)
+		}
+	})
 }
 
 // TestHandOver_SessionEndsMeanwhile: a message that no connected member takes, and whose session has ended before it

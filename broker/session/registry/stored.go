@@ -58,6 +58,9 @@ func (r *Registry) reservePage(mountpoint string) (release func()) {
 // submitted, and without any lock. The messages are only counted, unless hooks or share groups need them. Then the first
 // page is added to f, and b keeps the others stored until they follow in the background, after finish.
 func (r *Registry) readEnded(c *Client, f *followUp, b *store.Batch) {
+	if f.ended && f.follows != nil { // b would delete the queue that the end of an earlier session has yet to read
+		retry.SleepUnless(f.follows, 2*longestHandOverWait) // the caller may be a hook for which that waits
+	}
 	l := f.unread
 	if l.Messages == 0 {
 		return

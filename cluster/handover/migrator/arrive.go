@@ -133,7 +133,7 @@ func isShared(sub mqtt.Subscription) bool { return sub.ShareName != "" }
 // beginArrival adds a session to the registry, and as a draft to the store.
 func (w *worker) beginArrival(rec *store.Session, last uint64) (err error) {
 	before := len(w.batch.Ops)
-	w.session.locked(func() { w.session.arriving, w.session.copiedShared = true, false })
+	w.session.locked(func() { w.session.arriving, w.session.granted, w.session.copiedShared = true, false, false })
 	w.setRecord(format.Draft, []byte{})
 	w.setRecord(format.NextOwnership, appendOwnership(nil, &w.session.claim))
 	w.migrator.members.CountAbsent() // the session may come sooner after a failover than the periodic count

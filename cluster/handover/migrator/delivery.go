@@ -365,7 +365,7 @@ func (m *Migrator) takeForwarded(client string, c migration.Delivery, wanted boo
 	if s == nil {
 		return to, to != 0 && wanted
 	}
-	if s.replacing > 0 && (!s.arriving || s.state.From == 0) {
+	if s.replacing > 0 && (!s.arriving || s.granted) {
 		to = m.node.Self
 	}
 	taken = wanted && (to == m.node.Self || to != 0 && !s.arriving)

@@ -33,6 +33,7 @@ type session struct {
 	working      bool  // a goroutine carries out steps
 	wait         *Wait // nil = no connection waits
 	arriving     bool  // the registry's session is on its way here
+	granted      bool  // its owner has released that session, so the copy will not be deleted
 	copiedShared bool  // the last copy of its queue to this node has messages for share groups
 	reportedBusy bool  // the registry was told that the session is busy
 	subscribed   bool  // a step for changed subscriptions is pending
@@ -92,6 +93,7 @@ type step struct {
 // add adds the step for an effect. Called with the lock held.
 func (s *session) add(e *migration.Effect) {
 	if e.Do == migration.Own {
+		s.granted = true
 		s.postponeInStorm()
 	}
 	if s.postponed && e.Do == migration.Send && e.Message.Type == migration.Announce {
