@@ -251,7 +251,7 @@ func (n *Node) eachEntry(ctx context.Context, q spool.Queue, f func(spool.Entry)
 	}
 	switch s := q.(type) {
 	case *spool.Schedule:
-		return s.Each(f)
+		return s.Each("", f)
 	case *spool.Spool:
 		return s.Each(ctx, f)
 	}

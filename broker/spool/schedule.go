@@ -57,6 +57,9 @@ type Schedule struct {
 	low, lowest uint64
 	unseen      uint64 // like lowest, since the last search of Dispatch began
 	waitsFor    uint64 // the first entry that was not due at that search; only an earlier one must wake Dispatch
+
+	indexes map[string]*index // by mountpoint
+	loaded  bool              // they include the entries from before the start
 }
 
 // counterBlock is how many numbers are reserved at a time.
@@ -92,11 +95,14 @@ func (s *Schedule) load() error {
 			begin()
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			s.countLocked(e.Message, 1)
+			s.countLocked(e.Number, e.Message, 1)
 			return !s.set.closed.Load()
 		}); failed != nil {
 			err = failed
 		}
+		s.mu.Lock()
+		s.loaded = err == nil && !s.set.closed.Load()
+		s.mu.Unlock()
 		s.set.changed()
 	}) {
 		return nil
@@ -105,7 +111,8 @@ func (s *Schedule) load() error {
 }
 
 // countLocked adds a message to the totals, or with -1 subtracts it.
-func (s *Schedule) countLocked(m *mqtt.Message, sign int64) {
+func (s *Schedule) countLocked(number uint64, m *mqtt.Message, sign int64) {
+	s.indexLocked(m.Mountpoint, number, sign)
 	size := sign * int64(m.Size())
 	s.stats.Entries += sign
 	s.stats.Bytes += size
@@ -230,7 +237,7 @@ func (s *Schedule) appendLocked(e Entry, acked bool, b *store.Batch) {
 	m := new(mqtt.Message)
 	s.createLocked(b)
 	b.Add(e.op(s.key, m))
-	s.countLocked(m, 1)
+	s.countLocked(e.Number, m, 1)
 	s.pending++
 	b.Then(func(err error) { s.committed(e.Number, m, acked, err) })
 }
@@ -240,7 +247,7 @@ func (s *Schedule) committed(number uint64, m *mqtt.Message, acked bool, err err
 	defer s.mu.Unlock()
 	s.pending--
 	if err != nil {
-		s.countLocked(m, -1)
+		s.countLocked(number, m, -1)
 		if !acked {
 			s.stats.DroppedStore++
 		}
@@ -255,12 +262,20 @@ func (s *Schedule) committed(number uint64, m *mqtt.Message, acked bool, err err
 	s.set.changed()
 }
 
-// Each calls f for the entries in order until it returns false. It may block for the disk.
-func (s *Schedule) Each(f func(Entry) bool) error {
-	s.mu.Lock()
-	low := s.low
-	s.mu.Unlock()
-	return s.scan(low, f)
+// Each calls f for the entries in order until it returns false. Unless mountpoint is "", it may skip those of other mountpoints. It may
+// block for the disk.
+func (s *Schedule) Each(mountpoint string, f func(Entry) bool) (err error) {
+	more := true
+	for spans := s.spansOf(mountpoint); more && err == nil && len(spans) > 0; spans = spans[1:] {
+		err = s.scan(spans[0].after, func(e Entry) bool {
+			if e.Number > spans[0].through {
+				return false
+			}
+			more = f(e)
+			return more
+		})
+	}
+	return err
 }
 
 // head returns the first entries.
@@ -295,32 +310,31 @@ func (s *Schedule) removeInto(list []Entry, b *store.Batch) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for i := 0; err == nil && i < len(list); i++ {
-			s.countLocked(list[i].Message, -1)
+			s.countLocked(list[i].Number, list[i].Message, -1)
 		}
 		s.set.changed()
 	})
 }
 
-// Delete deletes the entries that match, and returns their number, also after an error. An entry is either deleted or
-// released, never both.
-func (s *Schedule) Delete(ctx context.Context, match func(*Entry) bool) (total int, err error) {
-	s.mu.Lock()
-	after := s.low
-	s.mu.Unlock()
-	for after < math.MaxUint64 && err == nil {
-		if err = ctx.Err(); err == nil {
-			var n int
-			n, after, err = s.deletePage(after, match)
-			total += n
+// Delete deletes the entries that match, and returns their number, also after an error. mountpoint is that of Each. An entry is either
+// deleted or released, never both.
+func (s *Schedule) Delete(ctx context.Context, mountpoint string, match func(*Entry) bool) (total int, err error) {
+	for _, x := range s.spansOf(mountpoint) {
+		for x.after < x.through && err == nil {
+			if err = ctx.Err(); err == nil {
+				var n int
+				n, x.after, err = s.deletePage(x, match)
+				total += n
+			}
 		}
 	}
 	return total, err
 }
 
-// deletePage is Delete for the page that follows a number. last is where the next one begins.
-func (s *Schedule) deletePage(after uint64, match func(*Entry) bool) (n int, last uint64, err error) {
+// deletePage is Delete for the first page of a span. last is where the next one begins.
+func (s *Schedule) deletePage(x span, match func(*Entry) bool) (n int, last uint64, err error) {
 	other := func(e Entry) bool { return !match(&e) }
-	list, err := s.page(after, math.MaxUint64, pageEntries, pageBytes)
+	list, err := s.page(x.after, x.through, pageEntries, pageBytes)
 	if err != nil || len(list) == 0 {
 		return 0, math.MaxUint64, err
 	}
@@ -365,7 +379,7 @@ func (s *Schedule) lockMountpoint(mountpoint string) (unlock func()) {
 
 // Purge deletes all entries, and returns their number, also after an error.
 func (s *Schedule) Purge(ctx context.Context) (int, error) {
-	return s.Delete(ctx, func(*Entry) bool { return true })
+	return s.Delete(ctx, "", func(*Entry) bool { return true })
 }
 
 // export implements movable.

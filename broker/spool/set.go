@@ -149,6 +149,7 @@ func (s *Set) addScheduleLocked(name string) error {
 	x := &Schedule{waitsFor: math.MaxUint64}
 	x.init(s, name, kindSchedule, name)
 	marker, err := s.record(kindRecord + name)
+	x.loaded = marker == nil
 	if err == nil && marker != nil {
 		err = x.load()
 	}

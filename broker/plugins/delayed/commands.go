@@ -49,7 +49,7 @@ func (p *plugin) Commands(host *broker.Host) []admin.Command {
 	}
 }
 
-// A search reads the messages of all mountpoints. For the key of a tenant it pauses after each searchSlice, searchRest times as
+// A search may also read messages of other mountpoints. For the key of a tenant it pauses after each searchSlice, searchRest times as
 // long as it has worked, up to maxSearchPause.
 const (
 	searchSlice    = 5 * time.Millisecond
@@ -96,7 +96,8 @@ func show(ctx context.Context, c *admin.Call, n *broker.Node) (admin.Result, err
 	}
 	t := admin.Table{Columns: showColumns}
 	var refused error
-	err = n.Schedule(name).Each(func(e spool.Entry) bool {
+	mountpoint, _ := c.Flag("mountpoint")
+	err = n.Schedule(name).Each(mountpoint, func(e spool.Entry) bool {
 		switch m := e.Message; {
 		case !match(&e):
 		case len(t.Rows) == limit:
@@ -124,7 +125,8 @@ func (p *plugin) cancel(ctx context.Context, c *admin.Call, n *broker.Node) (adm
 	if err != nil {
 		return nil, err
 	}
-	count, err := n.Schedule(name).Delete(ctx, match)
+	mountpoint, _ := c.Flag("mountpoint")
+	count, err := n.Schedule(name).Delete(ctx, mountpoint, match)
 	p.cancelled.Inc(int64(count))
 	if err != nil {
 		return nil, fmt.Errorf("stopped after %d messages: %w", count, err)
