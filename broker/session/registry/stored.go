@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -58,7 +59,8 @@ func (r *Registry) reservePage(mountpoint string) (release func()) {
 // submitted, and without any lock. The messages are only counted, unless hooks or share groups need them. Then the first
 // page is added to f, and b keeps the others stored until they follow in the background, after finish.
 func (r *Registry) readEnded(c *Client, f *followUp, b *store.Batch) {
-	if f.ended && f.follows != nil { // b would delete the queue that the end of an earlier session has yet to read
+	deletes := func(op store.Op) bool { return op.Kind == store.DeleteSession && op.Key == c.key }
+	if f.follows != nil && slices.ContainsFunc(b.Ops, deletes) { // the end of an earlier session has yet to read that queue
 		retry.SleepUnless(f.follows, 2*longestHandOverWait) // the caller may be a hook for which that waits
 	}
 	l := f.unread
