@@ -256,6 +256,7 @@ func (b *Broker) listen(cfg *core.Config) (err error) {
 func (b *Broker) openAdmin(cfg *core.Config) (addresses []string, err error) {
 	r := admin.NewRegistry()
 	r.Memory, r.Log = b.core.Node.RequestMemory(), b.core.Log
+	r.HasTenants = func() bool { return len(b.core.Tenants.All()) > 0 }
 	if cluster := b.program.Cluster; cluster == nil {
 		r.Join(cfg.NodeName.String(), nil)
 	} else if err := cluster.ServeCommands(r); err != nil {

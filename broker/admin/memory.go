@@ -121,6 +121,44 @@ func ReserveOutput(ctx context.Context, r Result, padded bool) error {
 	return Reserve(ctx, copies*bytes)
 }
 
+// CheckOutput is ReserveOutput for any caller. Tenants decide how large the operator's tables are, and a row may repeat a long value of
+// another one. So in a broker with tenants, these may have half the capacity of Registry.Memory. The error wraps ErrNoMemory.
+func (r *Registry) CheckOutput(ctx context.Context, result Result, text bool) error {
+	t, isTable := result.(Table)
+	if Memory(ctx) != nil || !isTable || r.Memory == nil || r.HasTenants == nil || !r.HasTenants() {
+		return ReserveOutput(ctx, result, text)
+	}
+	if limit := r.Memory.Capacity() / 2; limit > 0 && t.exceeds(limit, text) {
+		return fmt.Errorf("%w: in a broker with tenants an answer may have %d MB; select fewer rows or columns, use --limit, or raise memory_limit",
+			ErrNoMemory, limit>>20)
+	}
+	return nil
+}
+
+// exceeds reports whether a table has more than about limit bytes as JSON, or as text, whose cells are shortened and padded.
+func (t Table) exceeds(limit int64, text bool) bool {
+	var bytes int64
+	widest := make([]int64, len(t.Columns))
+	for _, row := range t.Rows {
+		for i, v := range row[:min(len(row), len(t.Columns))] {
+			value, name := cell(v), t.Columns[i]
+			if text {
+				value, name = value[:min(len(value), maxCell)], ""
+			}
+			n := EscapedLen(value) + int64(len(name))
+			bytes, widest[i] = bytes+n, max(widest[i], n)
+		}
+		if bytes > limit {
+			return true
+		}
+	}
+	var width int64
+	for _, n := range widest {
+		width, text = width+n, text && n <= maxPadded
+	}
+	return text && width*int64(len(t.Rows)) > limit
+}
+
 func (t Table) formattedBytes(padded bool) int64 {
 	const punctuation, borderLines = 8, 4
 	var bytes, width int64

@@ -21,6 +21,8 @@ var ErrUsage = errors.New("usage")
 type Registry struct {
 	// Memory is the pool for the requests of tenants; nil = unlimited.
 	Memory *ledger.Pool
+	// HasTenants, if set, reports whether the operator's answers are limited too, see CheckOutput.
+	HasTenants func() bool
 	// Log gets the panics of commands; nil = slog.Default.
 	Log *slog.Logger
 

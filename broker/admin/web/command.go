@@ -82,7 +82,7 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 	result, err := o.Run(r, call)
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	if media, _ := accepted(r); err == nil && call.Command != nil && !call.Changes() {
-		err = admin.ReserveOutput(r.Context(), result, media == "text/plain" && call.Format != admin.FormatJSON)
+		err = o.Registry.CheckOutput(r.Context(), result, media == "text/plain" && call.Format != admin.FormatJSON)
 	}
 	switch {
 	case errors.Is(err, admin.ErrNoMemory):

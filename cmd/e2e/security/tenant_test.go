@@ -2,9 +2,12 @@ package security
 
 import (
 	"crypto/tls"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -126,6 +129,25 @@ func TestTenantKey_DeletedDuringRequest(t *testing.T) {
 	device.Publish(packet.Publish{Topic: "answer", Payload: []byte("secret")})
 	if got := <-status; got != http.StatusUnauthorized {
 		t.Errorf("status %d", got)
+	}
+}
+
+// TestTenant_OperatorsAnswer: a tenant cannot make a command of the operator use up the memory. Each rule's row repeats the description.
+func TestTenant_OperatorsAnswer(t *testing.T) {
+	r := e2etest.ServeWithACL(t, "", "memory_limit=256MB")
+	r.Says("tenant add mountpoint=acme", "Done")
+	var rules []string
+	for i := range 2000 {
+		rules = append(rules, fmt.Sprintf(`{"acltype":"publishClientSend","topic":"%d","allow":true}`, i))
+	}
+	path := filepath.Join(t.TempDir(), "roles.json")
+	text := fmt.Appendf(nil, `{"roles":[{"rolename":"r","textdescription":%q,"acls":[%s]}]}`, strings.Repeat("d", 20_000), strings.Join(rules, ","))
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r.Says("user import type=dynamic-security mountpoint=acme path="+path, "Imported")
+	for _, format := range []string{"", " --json"} {
+		r.Says("role show mountpoint=acme"+format, "an answer may have 16 MB")
 	}
 }
 
