@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
@@ -51,10 +52,49 @@ func (t *Table) Append(ctx context.Context, rows ...[]any) error {
 }
 
 func reserveRows(ctx context.Context, rows [][]any) error {
-	if Memory(ctx) == nil {
+	if !LimitsRows(ctx) {
 		return nil
 	}
-	return Reserve(ctx, rowBytes(rows))
+	return ReserveRows(ctx, rowBytes(rows))
+}
+
+// rowsKey is the context key for the bytes that the rows of an operator's command may still have, an *atomic.Int64.
+type rowsKey struct{}
+
+// limitRows returns the context for a call. Tenants decide how large the operator's tables are, so with tenants their rows are limited too.
+func (r *Registry) limitRows(ctx context.Context, c *Call) context.Context {
+	if Memory(ctx) != nil || r.operatorLimit() == 0 || c.Changes() || c.Command.Streams {
+		return ctx
+	}
+	left := new(atomic.Int64)
+	left.Store(r.operatorLimit())
+	return context.WithValue(ctx, rowsKey{}, left)
+}
+
+// operatorLimit returns the bytes that the rows of an operator's answer may have in memory; 0 = unlimited.
+func (r *Registry) operatorLimit() int64 {
+	if r.Memory == nil || r.HasTenants == nil || !r.HasTenants() {
+		return 0
+	}
+	return r.Memory.Capacity()
+}
+
+var errAnswerTooLarge = fmt.Errorf("%w: in a broker with tenants, the size of an answer is limited; select fewer rows or columns, use --limit, "+
+	"or raise memory_limit", ErrNoMemory)
+
+// LimitsRows reports whether ReserveRows can fail.
+func LimitsRows(ctx context.Context) bool { return Memory(ctx) != nil || ctx.Value(rowsKey{}) != nil }
+
+// ReserveRows is Reserve for the rows of an answer, and also limits those of the operator. A negative amount releases memory.
+func ReserveRows(ctx context.Context, bytes int64) error {
+	if left, is := ctx.Value(rowsKey{}).(*atomic.Int64); is && left.Add(-bytes) < 0 {
+		return errAnswerTooLarge
+	}
+	if bytes < 0 {
+		Memory(ctx).Release(-bytes)
+		return nil
+	}
+	return Reserve(ctx, bytes)
 }
 
 func rowBytes(rows [][]any) (bytes int64) {
@@ -121,18 +161,14 @@ func ReserveOutput(ctx context.Context, r Result, padded bool) error {
 	return Reserve(ctx, copies*bytes)
 }
 
-// CheckOutput is ReserveOutput for any caller. Tenants decide how large the operator's tables are, and a row may repeat a long value of
-// another one. So in a broker with tenants, these may have half the capacity of Registry.Memory. The error wraps ErrNoMemory.
+// CheckOutput is ReserveOutput for any caller. Rows may share a long value, and need much more when they are formatted. So in a broker
+// with tenants, the operator's table may then have half the capacity of Registry.Memory. The error wraps ErrNoMemory.
 func (r *Registry) CheckOutput(ctx context.Context, result Result, text bool) error {
 	t, isTable := result.(Table)
-	if Memory(ctx) != nil || !isTable || r.Memory == nil || r.HasTenants == nil || !r.HasTenants() {
-		return ReserveOutput(ctx, result, text)
+	if limit := r.operatorLimit() / 2; isTable && limit > 0 && Memory(ctx) == nil && t.exceeds(limit, text) {
+		return errAnswerTooLarge
 	}
-	if limit := r.Memory.Capacity() / 2; limit > 0 && t.exceeds(limit, text) {
-		return fmt.Errorf("%w: in a broker with tenants an answer may have %d MB; select fewer rows or columns, use --limit, or raise memory_limit",
-			ErrNoMemory, limit>>20)
-	}
-	return nil
+	return ReserveOutput(ctx, result, text)
 }
 
 // exceeds reports whether a table has more than about limit bytes as JSON, or as text, whose cells are shortened and padded.

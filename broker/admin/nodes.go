@@ -134,7 +134,7 @@ func (r *Registry) ExecuteLocal(ctx context.Context, c *Call) (res Result, err e
 	if c.help {
 		return r.Help(c.Words)
 	}
-	return c.Command.Run(ctx, c)
+	return c.Command.Run(r.limitRows(ctx, c), c)
 }
 
 // ExecuteForwarded is ExecuteLocal for the call of another node. Its memory, which includes that for encoding the result, stays

@@ -49,13 +49,14 @@ func TestSchedule_SearchInMountpoint(t *testing.T) {
 			set.Close()
 			set, s = start()
 		}
+		d.commits = 0
 		for mountpoint, want := range counts {
 			if n := must(s.Delete(t.Context(), mountpoint, func(e *Entry) bool { return e.Message.Mountpoint == mountpoint })); n != want {
 				t.Errorf("%q: deleted %d of %d entries", mountpoint, n, want)
 			}
 		}
-		if len(s.indexes) > 0 {
-			t.Errorf("%d indexes are left", len(s.indexes))
+		if len(s.indexes) > 0 || d.commits > 10 {
+			t.Errorf("%d indexes are left after %d commits", len(s.indexes), d.commits)
 		}
 	})
 }

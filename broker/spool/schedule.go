@@ -319,29 +319,43 @@ func (s *Schedule) removeInto(list []Entry, b *store.Batch) {
 // Delete deletes the entries that match, and returns their number, also after an error. mountpoint is that of Each. An entry is either
 // deleted or released, never both.
 func (s *Schedule) Delete(ctx context.Context, mountpoint string, match func(*Entry) bool) (total int, err error) {
-	for _, x := range s.spansOf(mountpoint) {
-		for x.after < x.through && err == nil {
-			if err = ctx.Err(); err == nil {
-				var n int
-				n, x.after, err = s.deletePage(x, match)
-				total += n
-			}
+	for rest := s.spansOf(mountpoint); len(rest) > 0 && err == nil; {
+		if err = ctx.Err(); err == nil {
+			var n int
+			n, rest, err = s.deletePage(rest, match)
+			total += n
 		}
 	}
 	return total, err
 }
 
-// deletePage is Delete for the first page of a span. last is where the next one begins.
-func (s *Schedule) deletePage(x span, match func(*Entry) bool) (n int, last uint64, err error) {
-	other := func(e Entry) bool { return !match(&e) }
-	list, err := s.page(x.after, x.through, pageEntries, pageBytes)
-	if err != nil || len(list) == 0 {
-		return 0, math.MaxUint64, err
+// pageOf returns the first page of the entries in spans, the parts of these that it covers, and the others.
+func (s *Schedule) pageOf(spans []span) (list []Entry, covered, rest []span, err error) {
+	bytes := pageBytes
+	for i, x := range spans {
+		page, err := s.page(x.after, x.through, pageEntries-len(list), bytes)
+		if err != nil {
+			return nil, nil, nil, err
+		}
+		for j := range page {
+			bytes -= int(page[j].size())
+		}
+		list = append(list, page...)
+		if len(list) >= pageEntries || bytes <= 0 {
+			last := list[len(list)-1].Number
+			return list, append(spans[:i:i], span{x.after, last}), append([]span{{last, x.through}}, spans[i+1:]...), nil
+		}
 	}
-	last = list[len(list)-1].Number
+	return list, spans, nil, nil
+}
+
+// deletePage is Delete for the first page of some spans, in one commit. It returns the spans that remain.
+func (s *Schedule) deletePage(spans []span, match func(*Entry) bool) (n int, rest []span, err error) {
+	other := func(e Entry) bool { return !match(&e) }
+	list, covered, rest, err := s.pageOf(spans)
 	list = slices.DeleteFunc(list, other)
 	if len(list) == 0 { // a search alone holds up no lane
-		return 0, last, nil
+		return 0, rest, err
 	}
 	mountpoint := strings.Clone(list[0].Message.Mountpoint)
 	if slices.ContainsFunc(list, func(e Entry) bool { return e.Message.Mountpoint != mountpoint }) {
@@ -351,20 +365,24 @@ func (s *Schedule) deletePage(x span, match func(*Entry) bool) (n int, last uint
 		defer s.lockMountpoint(mountpoint)()
 		other = func(e Entry) bool { return e.Message.Mountpoint != mountpoint || !match(&e) }
 	}
-	list, err = s.page(list[0].Number-1, last, pageEntries, pageBytes) // some may have been released, and others added
-	if len(list) > 0 {
-		last = list[len(list)-1].Number
+	first, last := list[0].Number, list[len(list)-1].Number
+	var again []span // some entries may have been released, and others added
+	for _, x := range covered {
+		if x.through >= first && x.after < last {
+			again = append(again, span{max(x.after, first-1), min(x.through, last)})
+		}
 	}
-	list = slices.DeleteFunc(list, other)
-	if err != nil || len(list) == 0 {
-		return 0, last, err
+	list, _, again, err = s.pageOf(again)
+	list, rest = slices.DeleteFunc(list, other), append(again, rest...)
+	if len(list) == 0 {
+		return 0, rest, err
 	}
 	var b store.Batch
 	s.removeInto(list, &b)
 	if err := s.set.commit(&b); err != nil {
-		return 0, last, fmt.Errorf("spool %s: %w", s.name, err)
+		return 0, nil, fmt.Errorf("spool %s: %w", s.name, err)
 	}
-	return len(list), last, nil
+	return len(list), rest, nil
 }
 
 // lockMountpoint permits the caller to remove entries of one mountpoint, and holds up no other.

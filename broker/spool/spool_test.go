@@ -24,10 +24,11 @@ import (
 // disk is a store that counts its work, and can be made to fail.
 type disk struct {
 	store.Store
-	mu    sync.Mutex
-	err   error
-	read  int
-	kinds map[store.OpKind]int
+	mu      sync.Mutex
+	err     error
+	read    int
+	commits int
+	kinds   map[store.OpKind]int
 }
 
 func newDisk() *disk { return &disk{Store: memstore.New(), kinds: map[store.OpKind]int{}} }
@@ -50,6 +51,7 @@ func (d *disk) Commit(b *store.Batch, done func(error)) {
 		return
 	}
 	d.mu.Lock()
+	d.commits++
 	for i := range b.Ops {
 		d.kinds[b.Ops[i].Kind]++
 	}

@@ -169,7 +169,7 @@ func (q *Query) pick(ctx context.Context, p *Plan) (hits []hit, total int, err e
 		most = q.limit + q.offset
 	}
 	best := &heap{by: by}
-	keys, memory := make([]Value, len(by)), admin.Memory(ctx)
+	keys, limited := make([]Value, len(by)), admin.LimitsRows(ctx)
 	var refused error
 	err = q.source.Scan(ctx, p, func(r Row) bool {
 		if !q.where.holds(ctx, r) || !r.Exists() {
@@ -187,11 +187,11 @@ func (q *Query) pick(ctx context.Context, p *Plan) (hits []hit, total int, err e
 			total--
 			return true
 		}
-		if memory != nil {
+		if limited {
 			if most > 0 && len(best.list) == most {
-				memory.Release(rowBytes(best.list[0].keys))
+				_ = admin.ReserveRows(ctx, -rowBytes(best.list[0].keys))
 			}
-			if refused = admin.Reserve(ctx, rowBytes(h.keys)); refused != nil {
+			if refused = admin.ReserveRows(ctx, rowBytes(h.keys)); refused != nil {
 				return false
 			}
 		}
@@ -231,7 +231,7 @@ func (q *Query) count(ctx context.Context, p *Plan) ([]hit, error) {
 		}
 		x := groups[string(key.Bytes())] // does not allocate a string
 		if x == nil {
-			if refused = admin.Reserve(ctx, 2*int64(key.Len()+admin.CellBytes*(len(q.groups)+len(q.columns)+len(q.order)))); refused != nil {
+			if refused = admin.ReserveRows(ctx, 2*int64(key.Len()+admin.CellBytes*(len(q.groups)+len(q.columns)+len(q.order)))); refused != nil {
 				return false
 			}
 			x = &group{}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
@@ -33,7 +35,7 @@ func (p *plugin) Commands(host *broker.Host) []admin.Command {
 			Path: "delayed show", Doc: "Show delayed messages, the next one first", Args: selectors,
 			Flags:   []admin.Flag{mountpoint, {Name: "limit", Short: "l", Kind: admin.FlagValue, Doc: "messages of each node (default 100)"}},
 			Columns: showColumns, Timeline: "due", Scope: admin.ScopeAllByDefault, PerNode: true, Confine: admin.ConfineFlag("mountpoint"),
-			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) { return show(ctx, c, host.Node(ctx)) },
+			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) { return p.show(ctx, c, host.Node(ctx)) },
 		},
 		{
 			Path: "delayed delete", Args: selectors, Flags: []admin.Flag{mountpoint}, Changes: true,
@@ -49,16 +51,22 @@ func (p *plugin) Commands(host *broker.Host) []admin.Command {
 	}
 }
 
-// A search may also read messages of other mountpoints. For the key of a tenant it pauses after each searchSlice, searchRest times as
-// long as it has worked, up to maxSearchPause.
+// A search may also read messages of other mountpoints. The keys of a tenant can search for searchBurst at full speed, and then for a fifth
+// of the time. A slice that was interrupted counts with longestSlice.
 const (
-	searchSlice    = 5 * time.Millisecond
-	searchRest     = 4
-	maxSearchPause = 200 * time.Millisecond
+	searchSlice  = 5 * time.Millisecond
+	longestSlice = 50 * time.Millisecond
+	searchBurst  = 5 * time.Second
 )
 
-// selection returns the test for the messages that a call is about. The test makes those pauses.
-func selection(ctx context.Context, c *admin.Call) (match func(*spool.Entry) bool, err error) {
+// searchTime returns the limiter for the searches of a mountpoint, in microseconds.
+func (p *plugin) searchTime(mountpoint string) *rate.Limiter {
+	l, _ := p.searches.LoadOrStore(strings.Clone(mountpoint), rate.NewLimiter(1e6/5, int(searchBurst.Microseconds())))
+	return l.(*rate.Limiter)
+}
+
+// selection returns the test for the messages that a call is about. The test pauses a tenant's search.
+func (p *plugin) selection(ctx context.Context, c *admin.Call) (match func(*spool.Entry) bool, err error) {
 	var id spool.ID
 	text, filter, client, user := c.Arg("id"), c.Arg("topic"), c.Arg("client-id"), c.Arg("username")
 	if text != "" {
@@ -74,7 +82,8 @@ func selection(ctx context.Context, c *admin.Call) (match func(*spool.Entry) boo
 	confined, began, seen := admin.Memory(ctx) != nil, time.Now(), uint64(0)
 	return func(e *spool.Entry) bool {
 		if confined && e.Number > seen && time.Since(began) > searchSlice { // Delete holds a lock when it tests a page again
-			time.Sleep(min(searchRest*time.Since(began), maxSearchPause))
+			worked := int(min(time.Since(began), longestSlice).Microseconds())
+			time.Sleep(p.searchTime(mountpoint).ReserveN(time.Now(), worked).Delay())
 			began = time.Now()
 		}
 		seen = max(seen, e.Number)
@@ -85,8 +94,8 @@ func selection(ctx context.Context, c *admin.Call) (match func(*spool.Entry) boo
 	}, nil
 }
 
-func show(ctx context.Context, c *admin.Call, n *broker.Node) (admin.Result, error) {
-	match, err := selection(ctx, c)
+func (p *plugin) show(ctx context.Context, c *admin.Call, n *broker.Node) (admin.Result, error) {
+	match, err := p.selection(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +130,7 @@ func (p *plugin) cancel(ctx context.Context, c *admin.Call, n *broker.Node) (adm
 	if c.Arg("id")+c.Arg("topic")+c.Arg("client-id")+c.Arg("username") == "" {
 		return nil, fmt.Errorf("%w: delayed delete needs id=, topic=, client-id= or username=; topic=# cancels all messages", admin.ErrUsage)
 	}
-	match, err := selection(ctx, c)
+	match, err := p.selection(ctx, c)
 	if err != nil {
 		return nil, err
 	}

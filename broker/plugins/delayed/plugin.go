@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -63,6 +64,7 @@ type plugin struct {
 	config               Config
 	enabled              atomic.Bool
 	published, cancelled metric.Counter
+	searches             sync.Map // by mountpoint, see searchTime
 }
 
 func (*plugin) Name() string               { return name }

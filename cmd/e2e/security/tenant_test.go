@@ -134,7 +134,7 @@ func TestTenantKey_DeletedDuringRequest(t *testing.T) {
 
 // TestTenant_OperatorsAnswer: a tenant cannot make a command of the operator use up the memory. Each rule's row repeats the description.
 func TestTenant_OperatorsAnswer(t *testing.T) {
-	r := e2etest.ServeWithACL(t, "", "memory_limit=256MB")
+	r := e2etest.ServeWithACL(t, "topic #\n", "memory_limit=256MB", "listener.tcp.acme=127.0.0.1:0", "listener.tcp.acme.mountpoint=acme")
 	r.Says("tenant add mountpoint=acme", "Done")
 	var rules []string
 	for i := range 2000 {
@@ -147,8 +147,15 @@ func TestTenant_OperatorsAnswer(t *testing.T) {
 	}
 	r.Says("user import type=dynamic-security mountpoint=acme path="+path, "Imported")
 	for _, format := range []string{"", " --json"} {
-		r.Says("role show mountpoint=acme"+format, "an answer may have 16 MB")
+		r.Says("role show mountpoint=acme"+format, "the size of an answer is limited")
 	}
+	c, _ := brokertest.Connect(t, r.Ready["tcp.acme"], packet.Connect{Version: mqtt.V5, ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60})
+	c.Subscribe(mqtt.AtLeastOnce, "t")
+	for range 25 { // it acknowledges none, and a text table would shorten them
+		c.Publish(packet.Publish{Topic: "t", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 900<<10)})
+	}
+	r.Says("session show --client_id --payload", "the size of an answer is limited")
+	r.Says("session show --client_id --payload --limit=2", "client_id")
 }
 
 // TestTenant_CertificateAuthority: a tenant's listener takes users only from a cafile that it names itself, and doctor reports a shared CA.
