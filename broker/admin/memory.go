@@ -79,8 +79,9 @@ func (r *Registry) operatorLimit() int64 {
 	return r.Memory.Capacity()
 }
 
-var errAnswerTooLarge = fmt.Errorf("%w: in a broker with tenants, the size of an answer is limited; select fewer rows or columns, use --limit, "+
-	"or raise memory_limit", ErrNoMemory)
+// errAnswerTooLarge is no ErrNoMemory, because repeating the request does not help.
+var errAnswerTooLarge = errors.New("in a broker with tenants, the size of an answer is limited; " +
+	"select fewer rows or columns, use --limit, or raise memory_limit")
 
 // LimitsRows reports whether ReserveRows can fail.
 func LimitsRows(ctx context.Context) bool { return Memory(ctx) != nil || ctx.Value(rowsKey{}) != nil }
@@ -162,7 +163,7 @@ func ReserveOutput(ctx context.Context, r Result, padded bool) error {
 }
 
 // CheckOutput is ReserveOutput for any caller. Rows may share a long value, and need much more when they are formatted. So in a broker
-// with tenants, the operator's table may then have half the capacity of Registry.Memory. The error wraps ErrNoMemory.
+// with tenants, the operator's table may then have half the capacity of Registry.Memory.
 func (r *Registry) CheckOutput(ctx context.Context, result Result, text bool) error {
 	t, isTable := result.(Table)
 	if limit := r.operatorLimit() / 2; isTable && limit > 0 && Memory(ctx) == nil && t.exceeds(limit, text) {

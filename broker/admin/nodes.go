@@ -103,6 +103,7 @@ func (r *Registry) execute(ctx context.Context, c *Call) (Result, error) {
 	if r.nodes != nil {
 		others = r.nodes.Others()
 	}
+	ctx = r.limitRows(ctx, c) // for those of other nodes
 	switch c.Command.Scope {
 	case ScopeAll:
 		if c.Command.Streams && r.nodes != nil {

@@ -116,6 +116,7 @@ func (n *node) runFailover(ctx context.Context, id membership.Node, r *replica.S
 func (n *node) serveFailoverCommands(b *core.Broker, f *failoverNode, name string) error {
 	registry := admin.NewRegistry()
 	registry.Memory = n.broker.Node.RequestMemory()
+	registry.HasTenants = func() bool { return len(n.broker.Tenants.All()) > 0 }
 	all := append(n.broker.Failovers.Commands(b, name), f.Commands(func() {})...)
 	if err := registry.Add(all...); err != nil {
 		return err

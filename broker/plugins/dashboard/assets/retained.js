@@ -27,8 +27,10 @@ export function open(place, parameters, signal) {
 
   function again(after) {
     section.keep(5, signal, async (signal) => {
-      const list = await rows(["retain", "show", "--topic", "--payload", "--mountpoint", "--limit=" + page, "--topic=" + wanted(find.value.trim()),
+      const read = (limit) => rows(["retain", "show", "--topic", "--payload", "--mountpoint", "--limit=" + limit, "--topic=" + wanted(find.value.trim()),
         ...(after ? ["--after=" + after.topic, "--after_mountpoint=" + after.mountpoint] : [])], signal);
+      // A page of a tenant's large payloads may exceed the limit of an answer.
+      const list = await read(page).catch((error) => (/size of an answer/.test(error.message) ? read(2) : Promise.reject(error)));
       section.show(table.node);
       table.show(list);
       const last = list.at(-1);
