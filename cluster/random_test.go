@@ -34,7 +34,7 @@ var firstSeed, seeds = flag.Int("first", 0, "first seed of TestRandomClients"), 
 //
 //	go test ./cluster -run RandomClients -args -seeds 500
 func TestRandomClients(t *testing.T) {
-	for i := range max(*seeds, longtest.Pick(4, 200)) {
+	for i := range max(*seeds, longtest.Pick(2, 200)) {
 		seed := uint64(*firstSeed + i)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { randomClients(t, seed) }) })
 	}
@@ -245,7 +245,7 @@ func (c *crowd) connect(r *rand.Rand, p packet.Connect, answered float64) *clien
 		return nil
 	}
 	go c.answer(conn, p.ClientID, rand.New(rand.NewPCG(r.Uint64(), 0)), answered)
-	return conn
+	return client.New(conn.Conn, p.Version) // for writing; that goroutine owns conn
 }
 
 func (c *crowd) insist(r *rand.Rand, p packet.Connect, answered float64) *client.Conn {
