@@ -192,12 +192,9 @@ func (a *attachment) attach(now time.Time) {
 	}()
 	a.conn.lock() // the client's, unless there is none
 	gone := a.conn.ended
-	switch {
-	case client == nil:
+	if client == nil {
 		a.conn.busy -= 2
 		a.conn.Evict(now, mqtt.SessionTakenOver, "")
-	case gone:
-		a.conn.busy--
 	}
 	a.conn.unlock(client)
 	if client == nil {
@@ -210,6 +207,7 @@ func (a *attachment) attach(now time.Time) {
 			a.conn.srv.reportAttach(time.Now(), a, err)
 		}))
 		flush()
+		a.conn.resumeInput() // only now may the next connection's commits follow
 		a.conn.detach(now, true)
 		return
 	}

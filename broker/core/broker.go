@@ -252,6 +252,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		Memory:       p.Pressure.SessionMemory,
 		Redistribute: b.redistribute,
 		Members:      b.members,
+		HasConnected: b.Router.HasConnected,
 	})
 	b.Server.Registry, b.Router.Postpone = b.Registry, b.Registry.Postpone
 	b.Server.ChargeTo(b.Ledger)

@@ -98,10 +98,17 @@ func (l *backlog) visible() uint64 {
 }
 
 // Stored reports whether all messages up to a number are committed.
-func (s *State) Stored(upTo uint64) bool {
-	stored := s.backlog.visible() > upTo
-	s.Each(func(it mqtt.Queued) { stored = stored && (it.Number > upTo || !it.Ticket.Pending()) })
-	return stored
+func (s *State) Stored(upTo uint64) bool { return s.FirstUncommitted() > upTo }
+
+// FirstUncommitted returns the number of the first message whose commit has not completed, or math.MaxUint64.
+func (s *State) FirstUncommitted() uint64 {
+	first := s.backlog.visible()
+	s.Each(func(it mqtt.Queued) {
+		if it.Ticket.Pending() {
+			first = min(first, it.Number)
+		}
+	})
+	return first
 }
 
 // Held returns the messages whose batches are not submitted yet, with only Number and Ticket set.

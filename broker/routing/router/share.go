@@ -297,6 +297,17 @@ func (r *Router) Waiting(mountpoint string, share mqtt.Share, f func(Subscriber)
 	})
 }
 
+// HasConnected reports whether a member of a group is connected, here or by the routes of other nodes. Called without any client's lock.
+func (r *Router) HasConnected(mountpoint string, share mqtt.Share) bool {
+	g, ok := subtrie.Of(r.subs).Group(mountpoint, share)
+	for i := 0; ok && i < g.Members.Len(); i++ {
+		if x := g.Members.At(i); x.Subscriber.Readiness() > mqtt.Offline && (x.Options.Flags&subtrie.Remote == 0 || x.Options.ID != 0) {
+			return true
+		}
+	}
+	return false
+}
+
 // Members calls f for the members of a group.
 func (r *Router) Members(mountpoint string, share mqtt.Share, f func(Subscriber)) {
 	if g, ok := subtrie.Of(r.subs).Group(mountpoint, share); ok {

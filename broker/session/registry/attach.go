@@ -387,7 +387,7 @@ func (r *Registry) leave(now time.Time, c *Client, withWill bool, work *followUp
 	c.dropQoS0()
 	c.keepBacklog()
 	l := c.st.Backlog()
-	if l.Shared || work.postponed || len(work.moved) > 0 { // the other members may lack room now
+	if l.Shared || len(work.moved) > 0 || c.st.HoldsForGroup() { // the other members may lack room now, or a commit is in progress
 		work.groups = c.groups()
 	}
 	if !l.Shared && !work.postponed && l.Messages == 0 && c.whenFull() == tenancy.DropNew { // with a backlog, the newest messages are not in memory

@@ -258,6 +258,9 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 		b.Sync = true
 		it.Ticket = b.Ticket()
 	}
+	if d.Share != nil && d.QoS > mqtt.AtMostOnce && (!c.online || c.st.LeftGroup() && !c.st.InGroup(*d.Share)) {
+		c.recheck(*d.Share, it.Number-1)
+	}
 	if x := c.transit(); x != nil {
 		x.Queued(it)
 		if c.arriving() {
@@ -321,9 +324,12 @@ func (c *Client) passOrDrop(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *
 		c.reg.Dropped(c.key, m, mqtt.DropSessionEnded)
 		return false
 	}
-	others := c.reg.HandOver(now, c, true, []mqtt.Queued{{Message: m, Delivery: d}}, b)
+	x := heirs{flush: c.reg.HandOver(now, c, true, []mqtt.Queued{{Message: m, Delivery: d}}, b)}
+	if !b.Empty() {
+		x.ticket = b.Ticket()
+	}
 	c.Lock()
-	c.ensurePending().passed = append(c.ensurePending().passed, others)
+	c.ensurePending().passed = append(c.ensurePending().passed, x)
 	c.Unlock()
 	return true
 }
@@ -358,24 +364,19 @@ type Pacer interface {
 }
 
 func (c *Client) flushAndNotify(now time.Time, paced bool) {
-	after, passed, left := c.flush(now, paced)
+	after, passed := c.flush(now, paced)
 	if after != nil {
 		after()
 	}
-	for _, f := range passed {
-		f()
-	}
-	if left {
-		c.redistributeUnsent(now)
+	for _, x := range passed {
+		x.flush()
 	}
 }
 
-// flush is the part of Flush that needs the lock. left reports that the client went offline since
-// Deliver. A panic releases the lock.
-func (c *Client) flush(now time.Time, paced bool) (after func(), passed []func(), left bool) {
+// flush is the part of Flush that needs the lock. A panic releases the lock.
+func (c *Client) flush(now time.Time, paced bool) (after func(), passed []heirs) {
 	c.Lock()
 	defer c.Unlock()
-	left = c.dirty && !c.online && !c.dead
 	c.dirty, c.flushTicket = false, 0
 	var pacer Pacer
 	if paced {
@@ -386,33 +387,14 @@ func (c *Client) flush(now time.Time, paced bool) (after func(), passed []func()
 	}
 	if c.pending != nil {
 		passed, c.pending.passed = c.pending.passed, nil
+		for _, x := range passed {
+			if x.ticket.Held() { // this is the Flush for another batch
+				c.pending.passed = append(c.pending.passed, x)
+			}
+		}
 		c.releasePending()
 	}
-	return after, passed, left
-}
-
-// redistributeUnsent gives messages of share groups that arrived just before the client went offline to other
-// members.
-func (c *Client) redistributeUnsent(now time.Time) {
-	var unsent []mqtt.Queued
-	var groups []mqtt.Share
-	var b store.Batch
-	c.Lock()
-	if !c.online && !c.dead && !c.migratingLocked() {
-		unsent = c.Removing(c.st.Unsent(nil, &b), &b)
-		if c.st.Backlog().Shared || len(unsent) > 0 { // they may have been spilled, or find no room
-			groups = c.groups()
-		}
-	}
-	c.Unlock()
-	if len(unsent) > 0 {
-		flush := c.reg.HandOver(now, c, false, unsent, &b)
-		c.reg.commit(&b, nil)
-		flush()
-	}
-	for _, group := range groups {
-		c.PassOn(group, false)
-	}
+	return after, passed
 }
 
 // InMemory returns the number of queued messages that are in memory. The others are only in the

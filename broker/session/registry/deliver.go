@@ -5,6 +5,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -46,14 +47,14 @@ func (c *Client) DeliverAdmitted(now time.Time, m *mqtt.Message, d mqtt.Delivery
 	return c.delivered(now, m, d, b, o)
 }
 
-// deliverMoved is Deliver for a message that an operator moves, and that therefore has no subscription. It returns false while the commit
-// that deletes an earlier session may still follow b. The caller calls Flush.
+// deliverMoved is Deliver for a message that an operator moves, and that therefore has no subscription. It returns false while the client is
+// replacing its session. The caller calls Flush.
 func (c *Client) deliverMoved(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (taken bool) {
 	o, taken := func() (outcome, bool) {
 		c.Lock()
 		defer c.Unlock()
 		switch {
-		case c.replaced && c.conn != nil && !c.online:
+		case c.replacing():
 			return outcome{to: expected}, false
 		case !c.acceptsDelivery(m, d):
 			return outcome{to: expected}, true
@@ -62,6 +63,45 @@ func (c *Client) deliverMoved(now time.Time, m *mqtt.Message, d mqtt.Delivery, b
 	}()
 	c.delivered(now, m, d, b, o)
 	return taken
+}
+
+// replacing reports whether the batch that deletes the client's earlier session is not submitted yet. It would delete a message that is
+// stored meanwhile. Called with the lock held.
+func (c *Client) replacing() bool {
+	if !c.replaced {
+		return false
+	}
+	s := c.reg.at(c.key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.unsubmitted[c.key].count > 0
+}
+
+// moveLater repeats deliverMoved until it succeeds, with a batch of its own on which b depends. Called with the lock held.
+func (c *Client) moveLater(m *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
+	done, previous, next := b.AddDependency(), c.ensurePending().moving, make(chan struct{})
+	c.pending.moving = next
+	go func() {
+		defer close(next)
+		if previous != nil {
+			<-previous
+		}
+		own := store.Batch{Admitted: true}
+		var polls retry.Backoff
+		for !c.deliverMoved(time.Now(), m, d, &own) {
+			if !retry.SleepUnless(c.reg.closed, nextPoll(&polls)) {
+				done(ErrMigrating)
+				return
+			}
+		}
+		c.reg.commit(&own, done)
+		c.Lock()
+		if c.pending != nil && c.pending.moving == next {
+			c.pending.moving = nil
+		}
+		c.Unlock()
+		c.Flush(time.Now())
+	}()
 }
 
 // deliverRouted is deliverLocked for a message from the router.

@@ -92,6 +92,7 @@ func (v Migrations) SetTransit(key mqtt.SessionKey, x Transit) {
 		c.ensurePending().transit = x
 		if x == nil {
 			c.resumePassOn()
+			c.recheckGroups()
 		}
 		c.releasePending()
 		if c.away != nil {
@@ -286,7 +287,7 @@ func (a *arriving) keep(it mqtt.Queued) outcome {
 		a.counted++
 	}
 	a.items, a.bytes = append(a.items, it), a.bytes+it.Message.Size()
-	return outcome{to: expected}
+	return outcome{to: connection} // the client may connect before the batch is submitted
 }
 
 var (
@@ -436,6 +437,11 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 		is, late := counts(wanted)
 		found = true
 		if !is {
+			return
+		}
+		if moved && late == nil && (c.replacing() || c.pending != nil && c.pending.moving != nil) {
+			v.r.Metrics.DeliveriesMade.Inc(1)
+			c.moveLater(m, d, b)
 			return
 		}
 		if c.returnsToGroup(m, d, b) {

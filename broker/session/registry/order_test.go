@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -135,4 +136,38 @@ func TestHandOver_SessionEndsMeanwhile(t *testing.T) {
 	if r.HandOver(time.Now(), c, false, []mqtt.Queued{it}, new(store.Batch))(); taken != 1 {
 		t.Errorf("other members have taken %d messages, want 1", taken)
 	}
+}
+
+// TestMove_DuringCleanStart: a clean start whose batch is submitted late does not delete messages that an operator has moved to the new session.
+func TestMove_DuringCleanStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, e := newTest()
+		defer r.Close()
+		attach(r, e, time.Hour, nil)
+		c, conn, submit := cleanStart(r, time.Hour)
+		r.Detach(time.Now(), c, conn, false)
+		d, topics := mqtt.Delivery{QoS: mqtt.AtLeastOnce}, []string{"1", "2", "3"}
+		var b store.Batch
+		if c.deliverMoved(time.Now(), &mqtt.Message{Topic: "local", QoS: d.QoS}, d, &b) {
+			t.Error("a move on this node is not refused")
+		}
+		for _, topic := range topics {
+			r.Migrations().DeliverForwarded(time.Now(), c.key, &mqtt.Message{Topic: topic, QoS: d.QoS}, d, true, &b,
+				func(bool) (bool, func()) { return true, nil })
+		}
+		acknowledged := make(chan error, 1)
+		r.commit(&b, func(err error) { acknowledged <- err })
+		if elapse(time.Second); len(acknowledged) > 0 {
+			t.Fatal("the other node has its acknowledgement before the messages are safe")
+		}
+		submit()
+		var stored []string
+		err := <-acknowledged
+		if err == nil {
+			_, err = r.Store.Queue(c.key, 0, func(e store.Entry) bool { stored = append(stored, e.Message.Topic); return true })
+		}
+		if err != nil || !slices.Equal(stored, topics) {
+			t.Errorf("the store has %v: %v", stored, err)
+		}
+	})
 }

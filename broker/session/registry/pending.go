@@ -1,10 +1,14 @@
 package registry
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
 
 // pendingWork holds state that most clients need only briefly. Guarded by the client's lock.
 type pendingWork struct {
-	passed    []func()       // flushes of clients that got messages after the session's end
+	passed    []heirs        // of messages that came after the session's end
 	busy      []busy         // previous connections that are not idle yet
 	transit   Transit        // nil = all deliveries are accepted
 	left      bool           // another node has the session; transit forwards messages
@@ -12,8 +16,15 @@ type pendingWork struct {
 	ending    bool           // the session has ended before its routes were held, and that may not be committed
 	arriving  *arriving      // the older part of the queue is still being transferred
 	displaced *displacedWill // until the connection is accepted
+	moving    chan struct{}  // closed when the last moveLater has submitted its message
 
 	removals atomic.Int32 // batches of Removing that are not committed; their callbacks do not take the lock
+}
+
+// heirs are the members of a share group that got messages in a batch. They must be flushed once that is submitted.
+type heirs struct {
+	ticket *mqtt.Ticket // nil if the batch stores nothing
+	flush  func()
 }
 
 // ensurePending returns c.pending, which it allocates if necessary.
@@ -27,7 +38,7 @@ func (c *Client) ensurePending() *pendingWork {
 // releasePending drops c.pending if it is empty.
 func (c *Client) releasePending() {
 	if x := c.pending; x != nil && len(x.passed)+len(x.busy) == 0 && x.transit == nil && x.arriving == nil && !x.withdrawn && !x.ending &&
-		x.displaced == nil && x.removals.Load() == 0 {
+		x.displaced == nil && x.moving == nil && x.removals.Load() == 0 {
 		c.pending = nil
 	}
 }

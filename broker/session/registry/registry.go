@@ -59,6 +59,8 @@ type Deps struct {
 		b *store.Batch) (left []mqtt.Queued, flush func())
 	// Members returns the clients of this node that are members of a share group. Called without any lock; nil = none.
 	Members func(mountpoint string, share mqtt.Share) []*Client
+	// HasConnected is router.Router.HasConnected. Called without any lock; nil = no group has members.
+	HasConnected func(mountpoint string, share mqtt.Share) bool
 	// RemoteTakers is Registry.Takers for the members on other nodes. It may wait for a second. Called without any lock; nil = not
 	// in a cluster.
 	RemoteTakers func(mountpoint string, share mqtt.Share, permanently bool) (connected, ready bool)
@@ -128,7 +130,7 @@ type shard struct {
 func New(d Deps) *Registry {
 	r := &Registry{Deps: d, seed: maphash.MakeSeed(), closed: make(chan struct{}),
 		passing: make(tenancy.Semaphore, commonPages), ending: make(tenancy.Semaphore, commonPages),
-		passes: passes{next: map[passKey]passKind{}, full: map[groupKey]time.Time{}}}
+		passes: passes{next: map[passKey]passRequest{}, full: map[groupKey]time.Time{}, rechecks: map[passKey]*recheck{}}}
 	r.openPools()
 	r.fullQueues.added = make(chan struct{}, 1)
 	for i := range r.shard {

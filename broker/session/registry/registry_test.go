@@ -46,9 +46,10 @@ func (e *events) OnSessionExpired(k mqtt.SessionKey) { e.add("expired " + k.Clie
 type fakeConn struct {
 	e       *events
 	evicted mqtt.ReasonCode
+	ending  bool
 }
 
-func (d *fakeConn) Deliver(time.Time, mqtt.Queued, bool, *store.Batch) bool   { return true }
+func (d *fakeConn) Deliver(time.Time, mqtt.Queued, bool, *store.Batch) bool   { return !d.ending }
 func (d *fakeConn) Idle(func()) bool                                          { return true }
 func (d *fakeConn) Joined(*Client)                                            {}
 func (d *fakeConn) Ending() bool                                              { return false }

@@ -128,8 +128,10 @@ func (r *Registry) isClosed() bool {
 // concurrent use.
 type passes struct {
 	mu   sync.Mutex // a leaf
-	next map[passKey]passKind
+	next map[passKey]passRequest
 	full map[groupKey]time.Time // when a pass has last found the members of a group without room
+
+	rechecks map[passKey]*recheck
 }
 
 type groupKey struct {
@@ -172,22 +174,31 @@ const (
 	passPermanently
 )
 
+// passRequest asks for a pass over the messages in memory, and those of the backlog with numbers above after.
+type passRequest struct {
+	kind  passKind
+	after uint64
+}
+
 // request notes a call, and reports whether a pass must be started for it.
-func (p *passes) request(key passKey, x passKind) (start bool) {
+func (p *passes) request(key passKey, x passRequest) (start bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old, running := p.next[key]
-	p.next[key] = max(old, x)
+	if old.kind != noPass {
+		x = passRequest{max(old.kind, x.kind), min(old.after, x.after)}
+	}
+	p.next[key] = x
 	return !running
 }
 
 // take returns the next call. After noPass the pass must end.
-func (p *passes) take(key passKey) passKind {
+func (p *passes) take(key passKey) passRequest {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	x := p.next[key]
-	p.next[key] = noPass
-	if x == noPass {
+	p.next[key] = passRequest{}
+	if x.kind == noPass {
 		delete(p.next, key)
 		delete(p.full, groupKey{key.from.key.Mountpoint, key.share, false})
 		delete(p.full, groupKey{key.from.key.Mountpoint, key.share, true})
@@ -200,7 +211,11 @@ func (p *passes) take(key passKey) passKind {
 // permanently is set, only these get messages, and only while the client is offline. Called without any lock.
 //
 // Spec: MQTT 5.0 §4.8.2.
-func (c *Client) PassOn(share mqtt.Share, permanently bool) {
+func (c *Client) PassOn(share mqtt.Share, permanently bool) { c.passOnAfter(share, permanently, 0) }
+
+// passOnAfter is PassOn without the part of the backlog up to a message number.
+func (c *Client) passOnAfter(share mqtt.Share, permanently bool, after uint64) {
+	c.recheckUnsettled(share, permanently, after)
 	if _, ok := c.sharedBacklog(share, permanently); !ok && !c.keepsUnsent(share, permanently) {
 		return
 	}
@@ -208,7 +223,7 @@ func (c *Client) PassOn(share mqtt.Share, permanently bool) {
 	if permanently {
 		x = passPermanently
 	}
-	if p.request(key, x) {
+	if p.request(key, passRequest{x, after}) {
 		(&pass{key: key}).schedule()
 	}
 }
@@ -226,7 +241,11 @@ func (x *pass) schedule() {
 	c := x.key.from
 	c.reg.Tenants.Of(c.key.Mountpoint).Later(x, func() {
 		for x.kind == noPass || !c.passOn(x) {
-			*x = pass{key: x.key, kind: c.reg.passes.take(x.key)}
+			if x.kind != noPass { // a migration may have interrupted it
+				c.recheckUnsettled(x.key.share, x.kind == passPermanently, x.after)
+			}
+			next := c.reg.passes.take(x.key)
+			*x = pass{key: x.key, kind: next.kind, after: next.after}
 			if x.kind == noPass {
 				return
 			}
