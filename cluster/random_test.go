@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -22,6 +23,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
 	"github.com/lunemq/lunemq/broker/plugins/workqueue"
+	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
@@ -29,7 +31,8 @@ import (
 var firstSeed, seeds = flag.Int("first", 0, "first seed of TestRandomClients"), flag.Int("seeds", 0, "their number")
 
 // TestRandomClients: clients of two mountpoints, with the same few identifiers and topics, send random valid packets to random nodes. No
-// message crosses the mountpoints, no acknowledged one is lost, no error is logged, and afterwards the ledger is empty. A seed fixes the
+// message crosses the mountpoints, no acknowledged one is lost or stays with an offline member of its share group, no error is logged, and
+// afterwards the ledger is empty. In some runs links are severed, or nodes are killed or restarted. A seed fixes the
 // options, but not the order of goroutines.
 //
 //	go test ./cluster -run RandomClients -args -seeds 500
@@ -40,14 +43,16 @@ func TestRandomClients(t *testing.T) {
 	}
 }
 
-// failOnError fails the test for each error that a broker logs, except about the links that the test cuts. It discards other lines.
+// failOnError fails the test for each error that a broker logs, except about the faults that the test causes. It discards other lines.
 type failOnError struct{ testing.TB }
 
 func (t failOnError) Log(line ...any) {
-	if text := fmt.Sprint(line...); strings.Contains(text, "level=ERROR") && !strings.Contains(text, "alarm=node_down") {
+	if text := fmt.Sprint(line...); strings.Contains(text, "level=ERROR") && !expectedError.MatchString(text) {
 		t.Error(text)
 	}
 }
+
+var expectedError = regexp.MustCompile(`alarm=node_down|the node was killed|use of closed network connection`)
 
 // trails records what happens to each message, for the report of a loss.
 type trails struct {
@@ -105,6 +110,8 @@ type crowd struct {
 	mountpoint string
 	limited    bool // queues may drop messages
 	trails     *trails
+	running    chan struct{} // is full while a node restarts, or a command runs
+	restarted  chan struct{} // is closed after the last restart; nil = there is none
 	end        time.Time
 
 	mu       sync.Mutex
@@ -155,9 +162,19 @@ func randomClients(t *testing.T, seed uint64) {
 			}
 		})
 	}
+	var restarted chan struct{}
+	running := make(chan struct{}, 1)
+	if size > 1 && r.IntN(3) > 0 {
+		own := rand.New(rand.NewPCG(r.Uint64(), 0))
+		restarted = make(chan struct{})
+		go func() {
+			defer close(restarted)
+			restartNodes(t, x, own, running)
+		}()
+	}
 	for _, mountpoint := range []string{"acme", "beta"} {
 		c := &crowd{t: t, nodes: x, size: size, mountpoint: mountpoint, limited: limit > 0, trails: trail,
-			promised: map[string]bool{}, received: map[string]bool{}}
+			running: running, restarted: restarted, promised: map[string]bool{}, received: map[string]bool{}}
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
 		all.Go(func() { c.run(own) })
 	}
@@ -171,6 +188,25 @@ func randomClients(t *testing.T, seed uint64) {
 				t.Errorf("node %d: the pool %s still has %d", i+1, name, n)
 			}
 		}
+	}
+}
+
+// restartNodes kills or stops nodes, one at a time, while the clients are active.
+func restartNodes(t *testing.T, x *clustertest.Nodes, r *rand.Rand, running chan struct{}) {
+	scenario.Sleep(time.Second) // the keepers subscribe
+	for range 1 + r.IntN(3) {
+		scenario.Sleep(time.Duration(r.IntN(1200)) * time.Millisecond)
+		running <- struct{}{}
+		n, kill := x.Node(1+r.IntN(3)), r.IntN(4) > 0
+		t.Logf("%s %s ends, kill=%t", time.Now().Format("04:05.000"), n.Name, kill)
+		if kill {
+			n.Kill()
+		} else {
+			n.Shutdown()
+		}
+		scenario.Sleep(oneOf(r, 0, 10*time.Millisecond, 300*time.Millisecond))
+		n.Start()
+		<-running
 	}
 }
 
@@ -217,6 +253,14 @@ func (c *crowd) run(r *rand.Rand) {
 	})
 	all.Wait()
 
+	if c.restarted != nil {
+		<-c.restarted
+		c.insist(r, scenario.Persistent("keeper"), 1)
+	}
+	if r.IntN(2) == 0 { // otherwise sessions end while their messages are being passed on
+		scenario.Sleep(time.Minute)
+		c.expectPassedOn()
+	}
 	for i := range randomIDs {
 		c.insist(r, packet.Connect{ClientID: fmt.Sprint("c", i), CleanStart: true}, 1).Close()
 	}
@@ -224,13 +268,33 @@ func (c *crowd) run(r *rand.Rand) {
 	c.mu.Lock()
 	for m := range c.promised {
 		if !c.received[m] && !c.limited {
-			c.trails.mu.Lock()
-			c.t.Errorf("%s is lost:\n%s", m, strings.Join(c.trails.events[m], ""))
-			c.trails.mu.Unlock()
+			c.report(m, "is lost")
 		}
 	}
 	c.mu.Unlock()
 	c.insist(r, packet.Connect{ClientID: "keeper", CleanStart: true}, 1).Close()
+}
+
+// expectPassedOn checks that no client has unsent messages for the keeper's share group.
+func (c *crowd) expectPassedOn() {
+	for i := range c.size {
+		c.nodes.Node(i + 1).Registry.Each(func(cl *registry.Client) bool {
+			_ = cl.Messages(c.t.Context(), func(m registry.QueuedMessage) bool {
+				waits := !m.Inflight && m.Message.Topic == "job" && cl.Key().Mountpoint == c.mountpoint
+				if waits {
+					c.report(nameOf("job", m.Message.Payload), fmt.Sprintf("waits for %s at node %d", cl.Key().ClientID, i+1))
+				}
+				return !waits
+			})
+			return true
+		})
+	}
+}
+
+func (c *crowd) report(name, problem string) {
+	c.trails.mu.Lock()
+	defer c.trails.mu.Unlock()
+	c.t.Errorf("%s %s:\n%s", name, problem, strings.Join(c.trails.events[name], ""))
 }
 
 // connect connects to a random node, and returns nil if that fails. The client then answers so great a part of the packets.
@@ -239,7 +303,12 @@ func (c *crowd) connect(r *rand.Rand, p packet.Connect, answered float64) *clien
 	if answered < 1 && r.IntN(3) == 0 {
 		p.Version = mqtt.V311
 	}
-	conn := client.New(c.nodes.Node(1+r.IntN(c.size)).Dial(), p.Version)
+	socket, err := c.nodes.Node(1 + r.IntN(c.size)).TryDial()
+	if err != nil {
+		return nil
+	}
+	c.t.Cleanup(func() { _ = socket.Close() })
+	conn := client.New(socket, p.Version)
 	if ack, err := conn.Connect(&p); err != nil || ack.Code.IsError() {
 		conn.Close()
 		return nil
@@ -288,9 +357,13 @@ func (c *crowd) note(in map[string]bool, m *packet.Publish) {
 
 // publish sends some messages that must not be lost.
 func (c *crowd) publish(r *rand.Rand) {
-	conn := client.New(c.nodes.Node(1+r.IntN(c.size)).Dial(), mqtt.V5)
+	socket, err := c.nodes.Node(1 + r.IntN(c.size)).TryDial()
+	if err != nil {
+		return
+	}
+	conn := client.New(socket, mqtt.V5)
 	defer conn.Close()
-	_, err := conn.Connect(&packet.Connect{Version: mqtt.V5, ClientID: "publisher", CleanStart: true, Username: c.mountpoint, HasUsername: true})
+	_, err = conn.Connect(&packet.Connect{Version: mqtt.V5, ClientID: "publisher", CleanStart: true, Username: c.mountpoint, HasUsername: true})
 	for i := 0; i < 20 && err == nil; i++ {
 		m := &packet.Publish{Topic: oneOf(r, "job", "job", "t"), QoS: 1, PacketID: 1, Payload: fmt.Append(nil, c.mountpoint, r.Uint64())}
 		_ = conn.Send(m)
@@ -307,9 +380,11 @@ func (c *crowd) publish(r *rand.Rand) {
 func (c *crowd) administer(r *rand.Rand) {
 	id := func() string { return fmt.Sprint("c", r.IntN(randomIDs)) }
 	filter := oneOf(r, randomFilters[:7]...)
+	c.running <- struct{}{}
 	c.nodes.Node(1 + r.IntN(c.size)).Broker.Admin(oneOf(r, "queue move --yes topic=a/# to="+id(), "queue drop --yes topic=a/#", "queue peek",
 		"session disconnect", "session disconnect --cleanup", "session subscribe topic="+filter, "session unsubscribe topic="+filter,
 		"session reauthorize username="+c.mountpoint) + " client-id=" + id() + " --mountpoint=" + c.mountpoint)
+	<-c.running
 	scenario.Sleep(10 * time.Millisecond)
 }
 

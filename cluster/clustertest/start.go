@@ -66,7 +66,7 @@ func (n *Node) start(refusal error) error {
 	shipped := node.New(node.Options{Adjust: n.adjust, Attached: n.attached,
 		OpenDirectory: func() membership.MachineDirectory { return directory{n.dir, x.o.Failover > 0, refusal} }})
 	b := brokertest.NewNode(x.t, brokertest.Options{Plugins: plugins, Set: n.settings()}, brokertest.Node{
-		Options: broker.Options{System: machine, Sockets: machine}, Cluster: withStore{shipped, n}, Dial: n.dialClient})
+		Options: broker.Options{System: machine, Sockets: machine}, Cluster: withStore{shipped, n}, Dial: n.TryDial})
 	go func() { started <- b.Host.Start(context.Background()) }()
 	if err := <-started; err != nil {
 		return err
@@ -86,7 +86,8 @@ func (n *Node) settings() []string {
 		fmt.Sprintf("listener.link.default=%s:%d", n.address, linkPort)}, n.nodes.o.Set...)
 }
 
-func (n *Node) dialClient() (net.Conn, error) {
+// TryDial opens a connection to the MQTT listener. It may be called while the node starts or ends.
+func (n *Node) TryDial() (net.Conn, error) {
 	return n.nodes.net.Host(clients).Dial(context.Background(), netip.AddrPortFrom(n.address, mqttPort))
 }
 
