@@ -123,7 +123,7 @@ func (a *arriving) reserve(bytes int64) error {
 	if len(a.answer) <= shortAnswer {
 		return nil
 	}
-	err := admin.Reserve(a.ctx, bytes)
+	err := admin.ReserveRows(a.ctx, bytes)
 	if err == nil {
 		a.reserved += bytes
 	}
@@ -136,13 +136,13 @@ func (a *arriving) add(piece []byte, _ bool) error {
 }
 
 func (a *arriving) reserveDecoding() error {
-	if admin.Memory(a.ctx) == nil {
+	if !admin.LimitsRows(a.ctx) {
 		return nil
 	}
 	return a.reserve(max(0, transferBytes(a.answer)-a.reserved))
 }
 
-func (a *arriving) release() { admin.Memory(a.ctx).Release(a.reserved) }
+func (a *arriving) release() { _ = admin.ReserveRows(a.ctx, -a.reserved) }
 
 // Follow implements admin.Nodes.
 func (c *Commands) Follow(ctx context.Context, node string, words []string, w io.Writer) error {
