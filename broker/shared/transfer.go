@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"maps"
 	"time"
 )
 
@@ -110,13 +111,13 @@ func (r *Replica) Follow(ctx context.Context, member string) error {
 	if !s.spawn(func() {
 		err := s.pull(ctx, member, head{}, version{}, func() {})
 		r.lock()() // another pull may have brought the changes, and still be calling the watchers
-		r.deferred.Range(func(work, _ any) bool {
+		// A copy, because the work for later changes may never end.
+		for work := range maps.Collect(r.deferred.Range) {
 			select {
 			case <-work.(chan struct{}):
 			case <-ctx.Done():
 			}
-			return true
-		})
+		}
 		done <- err
 	}) {
 		return errClosed

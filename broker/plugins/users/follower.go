@@ -20,6 +20,8 @@ const maxInlineWork = 32 << 10
 type follower struct {
 	view  func() shared.View
 	spawn func(func())
+	// announce is shared.Collection.Defer, for each backlog.
+	announce func() (done func())
 	// activate is called with each snapshot and the changes that take effect with it, one call at a time.
 	activate func(before, after *snapshot, e shared.Event)
 
@@ -33,6 +35,7 @@ type backlog struct {
 	changes map[string]shared.Change // by key
 	view    shared.View              // after them
 	done    chan struct{}            // closed when they have
+	applied func()                   // the result of announce
 }
 
 // lag is the state of a mountpoint that has a backlog.
@@ -41,8 +44,9 @@ type lag struct {
 	done <-chan struct{} // of its latest backlog
 }
 
-func newFollower(view func() shared.View, spawn func(func()), activate func(before, after *snapshot, e shared.Event)) *follower {
-	return &follower{view: view, spawn: spawn, activate: activate, last: new(snapshot), waiting: map[string]*backlog{}}
+func newFollower(view func() shared.View, spawn func(func()), announce func() (done func()),
+	activate func(before, after *snapshot, e shared.Event)) *follower {
+	return &follower{view: view, spawn: spawn, announce: announce, activate: activate, last: new(snapshot), waiting: map[string]*backlog{}}
 }
 
 // changed is the watcher of the records. Nothing is activated in the background after ctx has ended.
@@ -92,7 +96,7 @@ func (f *follower) work(changes iter.Seq[shared.Change]) map[string]int {
 func (f *follower) postpone(mountpoint string, view shared.View, c shared.Change) (done <-chan struct{}) {
 	b := f.waiting[mountpoint]
 	if b == nil {
-		b = &backlog{changes: map[string]shared.Change{}, done: make(chan struct{})}
+		b = &backlog{changes: map[string]shared.Change{}, done: make(chan struct{}), applied: f.announce()}
 		f.waiting[mountpoint] = b
 	}
 	if earlier, ok := b.changes[c.Key]; ok {
@@ -128,6 +132,7 @@ func (f *follower) catchUp(ctx context.Context, mountpoint string) {
 		}
 		f.mu.Unlock()
 		close(b.done)
+		b.applied()
 	}
 }
 

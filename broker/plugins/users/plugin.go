@@ -70,14 +70,7 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	p.host.Store(host)
 	p.meter.Store(host.MeterRecords(ctx, pluginName, 8, recordCost))
 	records := host.Shared(pluginName)
-	background := func(work func()) {
-		done := records.Defer()
-		host.Go(func() {
-			defer done()
-			work()
-		})
-	}
-	f := newFollower(records.View, background, func(before, after *snapshot, e shared.Event) {
+	f := newFollower(records.View, host.Go, records.Defer, func(before, after *snapshot, e shared.Event) {
 		p.current.Store(after)
 		p.userCount.Update(int64(after.users))
 		p.roleCount.Update(int64(after.roles))

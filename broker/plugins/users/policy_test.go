@@ -201,7 +201,8 @@ func TestFollower_LargeRolesDelayOnlyTheirMountpoint(t *testing.T) {
 	records := shared.New().Collection(pluginName)
 	var background []func()
 	var s *snapshot
-	f := newFollower(records.View, func(work func()) { background = append(background, work) }, func(_, after *snapshot, _ shared.Event) { s = after })
+	f := newFollower(records.View, func(work func()) { background = append(background, work) }, records.Defer,
+		func(_, after *snapshot, _ shared.Event) { s = after })
 	records.Watch(t.Context(), func(e shared.Event) { f.changed(t.Context(), e) })
 	put := func(k kind, mountpoint, name, record string) {
 		if _, err := records.Update(t.Context(), func(tx *shared.Tx) error { tx.Put(k.key(mountpoint, name), record); return nil }); err != nil {

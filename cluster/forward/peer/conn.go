@@ -80,6 +80,9 @@ func (c *conn) Fill(l *link.Link, b *link.Batch) {
 	}
 	c.records = addFrames(b, c.records, len(c.records), spare)
 	if c.holds(now) {
+		for _, ch := range p.turns {
+			w.addReceipts(b, ch)
+		}
 		return
 	}
 	c.frames = addFrames(b, c.frames, frames, spare)
@@ -109,9 +112,8 @@ func addFrames(b *link.Batch, frames []link.Frame, n, spare int) []link.Frame {
 	return frames
 }
 
-// addTurn adds the acknowledgements of a channel, its credit, and about room bytes of its messages. It reports whether
-// there may be more. Called with the peer's lock held.
-func (w *writer) addTurn(b *link.Batch, now time.Time, ch *channel, room int) (more bool) {
+// addReceipts adds the acknowledgements of a channel, and its credit. Called with the peer's lock held.
+func (w *writer) addReceipts(b *link.Batch, ch *channel) {
 	for k, kind := range [...]link.Kind{link.Ack1, link.Ack2} {
 		if upTo, changed := ch.in.Acknowledge(stream.Class(k)); changed {
 			w.switchTo(b, ch)
@@ -127,6 +129,12 @@ func (w *writer) addTurn(b *link.Batch, now time.Time, ch *channel, room int) (m
 		b.Add(link.Credit, binary.AppendUvarint(nil, uint64(ch.credit)), nil)
 		ch.credit = 0
 	}
+}
+
+// addTurn adds the receipts of a channel, and about room bytes of its messages. It reports whether there may be more. Called with the
+// peer's lock held.
+func (w *writer) addTurn(b *link.Batch, now time.Time, ch *channel, room int) (more bool) {
+	w.addReceipts(b, ch)
 	list := ch.next(room)
 	for i := range list {
 		w.switchTo(b, ch)
