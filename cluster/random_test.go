@@ -185,10 +185,20 @@ func randomClients(t *testing.T, seed uint64) {
 		for _, pool := range x.Node(i + 1).Ledger.Pools() {
 			name := pool.Budget().Name
 			if n := pool.UsedIn("acme") + pool.UsedIn("beta"); n != 0 && !outlastsClients(name) {
-				t.Errorf("node %d: the pool %s still has %d", i+1, name, n)
+				t.Errorf("node %d: the pool %s still has %d\n%s", i+1, name, n, sessionsOf(x.Node(i+1)))
 			}
 		}
 	}
+}
+
+// sessionsOf describes the sessions of a node.
+func sessionsOf(n *clustertest.Node) (text string) {
+	n.Registry.Each(func(c *registry.Client) bool {
+		info, _ := c.Info(true)
+		text += fmt.Sprintf("%+v\n", info)
+		return true
+	})
+	return text
 }
 
 // restartNodes kills or stops nodes, one at a time, while the clients are active.
@@ -282,7 +292,8 @@ func (c *crowd) expectPassedOn() {
 			_ = cl.Messages(c.t.Context(), func(m registry.QueuedMessage) bool {
 				waits := !m.Inflight && m.Message.Topic == "job" && cl.Key().Mountpoint == c.mountpoint
 				if waits {
-					c.report(nameOf("job", m.Message.Payload), fmt.Sprintf("waits for %s at node %d", cl.Key().ClientID, i+1))
+					c.report(nameOf("job", m.Message.Payload), fmt.Sprintf("waits for %s at node %d, connected=%t\n%s", cl.Key().ClientID, i+1,
+						c.nodes.Node(i+1).Router.HasConnected(c.mountpoint, mqtt.Share{Name: "j", Filter: "job"}), sessionsOf(c.nodes.Node(i+1))))
 				}
 				return !waits
 			})

@@ -297,11 +297,13 @@ func (r *Router) Waiting(mountpoint string, share mqtt.Share, f func(Subscriber)
 	})
 }
 
-// HasConnected reports whether a member of a group is connected, here or by the routes of other nodes. Called without any client's lock.
+// HasConnected reports whether a member of a group is connected: here, or by the routes of other nodes unless the policy is LocalOnly.
+// Called without any client's lock.
 func (r *Router) HasConnected(mountpoint string, share mqtt.Share) bool {
 	g, ok := subtrie.Of(r.subs).Group(mountpoint, share)
 	for i := 0; ok && i < g.Members.Len(); i++ {
-		if x := g.Members.At(i); x.Subscriber.Readiness() > mqtt.Offline && (x.Options.Flags&subtrie.Remote == 0 || x.Options.ID != 0) {
+		x := g.Members.At(i)
+		if (x.Options.Flags&subtrie.Remote == 0 || x.Options.ID != 0 && r.Policy() != LocalOnly) && x.Subscriber.Readiness() > mqtt.Offline {
 			return true
 		}
 	}

@@ -95,7 +95,11 @@ func (x *recheck) run() {
 		c.recheck(share, after)
 	case left:
 		c.passOnAfter(share, true, after)
-	case offline && c.reg.HasConnected != nil && c.reg.HasConnected(c.key.Mountpoint, share): // otherwise Collect follows
+	case offline && c.reg.hasConnected(c.key.Mountpoint, share): // otherwise Collect follows
 		c.passOnAfter(share, false, after)
 	}
+}
+
+func (r *Registry) hasConnected(mountpoint string, share mqtt.Share) bool {
+	return r.HasConnected != nil && r.HasConnected(mountpoint, share)
 }

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,6 +29,7 @@ func TestRecheck(t *testing.T) {
 		"detach share wait join submit",
 		"detach plain share wait join submit", // in the backlog
 		"detach share submit wait migrate join wait abort",
+		"route detach share submit wait return", // the member's short absence has not changed its route
 		"join ending share unsubscribe wait submit",
 		"join unsubscribe ending share submit detach",
 	} {
@@ -42,19 +44,12 @@ func recheckAfter(t *testing.T, steps string) {
 	share, sub := mqtt.Share{Name: "g", Filter: "t"}, mqtt.Subscription{ShareName: "g", Filter: "t"}
 	c.st.Subscribed("$share/g/t", sub)
 
-	joined, passed := make(chan struct{}), make(chan mqtt.Queued, 10)
-	connected := func() bool {
-		select {
-		case <-joined:
-			return true
-		default:
-			return false
-		}
-	}
-	r.HasConnected = func(string, mqtt.Share) bool { return connected() }
-	r.RemoteTakers = func(string, mqtt.Share, bool) (bool, bool) { return connected(), connected() }
+	var connected, routed atomic.Bool // the other member
+	passed := make(chan mqtt.Queued, 10)
+	r.HasConnected = func(string, mqtt.Share) bool { return routed.Load() }
+	r.RemoteTakers = func(string, mqtt.Share, bool) (bool, bool) { return connected.Load(), connected.Load() }
 	r.Redistribute = func(_ time.Time, _ *Client, _ postponeFunc, items []mqtt.Queued, _ *store.Batch) ([]mqtt.Queued, func()) {
-		if !connected() {
+		if !connected.Load() {
 			return items, func() {}
 		}
 		for _, it := range items {
@@ -66,8 +61,13 @@ func recheckAfter(t *testing.T, steps string) {
 	for step := range strings.FieldsSeq(steps) {
 		switch step {
 		case "join":
-			close(joined)
+			connected.Store(true)
+			routed.Store(true)
 			c.GiveToConnected(time.Now(), share)
+		case "route":
+			routed.Store(true)
+		case "return":
+			connected.Store(true)
 		case "ending":
 			conn.ending = true
 		case "detach":

@@ -301,6 +301,9 @@ func (c *Client) passOn(x *pass) (more bool) {
 	if ok || resident {
 		connected, ready = r.takers(x)
 	}
+	if !connected && !permanently && r.hasConnected(c.key.Mountpoint, share) { // if that member is back at once, its route does not change
+		c.recheck(share, x.after)
+	}
 	if resident && ready {
 		if c.giveUnsent(time.Now(), share) {
 			x.polls.Reset()
