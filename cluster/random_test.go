@@ -17,11 +17,13 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest/longtest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/delayed"
 	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
+	"github.com/lunemq/lunemq/broker/plugins/users"
 	"github.com/lunemq/lunemq/broker/plugins/workqueue"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/cluster/clustertest"
@@ -30,10 +32,10 @@ import (
 
 var firstSeed, seeds = flag.Int("first", 0, "first seed of TestRandomClients"), flag.Int("seeds", 0, "their number")
 
-// TestRandomClients: clients of two mountpoints, with the same few identifiers and topics, send random valid packets to random nodes. No
-// message crosses the mountpoints, no acknowledged one is lost or stays with an offline member of its share group, no error is logged, and
-// afterwards the ledger is empty. In some runs links are severed, or nodes are killed or restarted. A seed fixes the
-// options, but not the order of goroutines.
+// TestRandomClients: clients of two mountpoints, with the same few identifiers and topics, send random valid packets to random nodes. In
+// some runs links are severed, nodes are killed or restarted, or permissions are revoked. No message crosses the mountpoints or arrives
+// without permission, no acknowledged one is lost or stays with an offline member of its share group, no error is logged, and afterwards the
+// ledger is empty. A seed fixes the options, but not the order of goroutines.
 //
 //	go test ./cluster -run RandomClients -args -seeds 500
 func TestRandomClients(t *testing.T) {
@@ -80,18 +82,22 @@ func (x *trails) OnOfflineMessage(key mqtt.SessionKey, _ mqtt.Delivery, m *mqtt.
 	x.add(m.Topic, m.Payload, "queued for", key.ClientID)
 }
 
-// mountByUser admits each client to the mountpoint that its user name gives.
+// mountByUser admits each client to the mountpoint that its user name gives, with the role r.
 type mountByUser struct{}
 
 func (mountByUser) AuthOnRegister(_ context.Context, q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
-	return hook.Accept, &hook.RegisterResult{Key: &mqtt.SessionKey{Mountpoint: q.Client.Username, ClientID: q.Client.Key.ClientID}}
+	return hook.Accept, &hook.RegisterResult{Key: &mqtt.SessionKey{Mountpoint: q.Client.Username, ClientID: q.Client.Key.ClientID},
+		Grants: &acl.Grants{Roles: []string{"r"}}}
 }
 
-func (mountByUser) AuthOnSubscribe(context.Context, *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
+// permitAll makes the role irrelevant.
+type permitAll struct{}
+
+func (permitAll) AuthOnSubscribe(context.Context, *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
 	return hook.Accept, nil
 }
 
-func (mountByUser) AuthOnPublish(context.Context, *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+func (permitAll) AuthOnPublish(context.Context, *hook.Publish) (hook.Verdict, *hook.PublishResult) {
 	return hook.Accept, nil
 }
 
@@ -108,7 +114,8 @@ type crowd struct {
 	nodes      *clustertest.Nodes
 	size       int
 	mountpoint string
-	limited    bool // queues may drop messages
+	limited    bool   // queues may drop messages
+	revocation string // the command that takes a/# away; "" = none does
 	trails     *trails
 	running    chan struct{} // is full while a node restarts, or a command runs
 	restarted  chan struct{} // is closed after the last restart; nil = there is none
@@ -117,14 +124,17 @@ type crowd struct {
 	mu       sync.Mutex
 	promised map[string]bool // by topic and payload: a message for job or t, whose publisher has its acknowledgement
 	received map[string]bool // and one that a subscriber has acknowledged
+	revoked  time.Time       // from when no message on a/# may arrive; zero = they may
 }
 
 func randomClients(t *testing.T, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 0))
+	revocation := oneOf(r, "", "", "role deny", "role remove")
 	size, trail := []int{3, 1, 3, 3}[seed%4], &trails{events: map[string][]string{}}
 	o := clustertest.Options{Seed: seed, Latency: oneOf(r, 0, time.Millisecond, 10*time.Millisecond), DiskLatency: oneOf(r, 0, 5*time.Millisecond),
 		QueuePage: oneOf(r, 0, 1<<10), StormSize: oneOf(r, 0, 2),
-		Set: []string{"log.console.level=error", "allow_anonymous=off", "plugins.mount=on",
+		Set: []string{"log.console.level=error", "allow_anonymous=off", "plugins.mount=on", "plugins.acl=off",
+			"plugins.all=" + map[bool]string{true: "on", false: "off"}[revocation == ""],
 			"plugins.trails=" + oneOf(r, "on", "off"), // a hook for drops makes the broker read backlogs that it would only count
 			"queue_type=" + oneOf(r, "fifo", "fifo", "lifo"),
 			"shared_subscription_policy=" + oneOf(r, "prefer_local", "random", "prefer_online_before_local"),
@@ -132,8 +142,8 @@ func randomClients(t *testing.T, seed uint64) {
 			"overlapping_subscriptions=" + oneOf(r, "merge", "each"), "upgrade_outgoing_qos=" + oneOf(r, "off", "off", "on"),
 			"stream.s.topic=a/stream", "stream.s.mountpoint=acme", "queue.q.topic=a/queue", "queue.q.mountpoint=acme"},
 		Plugins: func() []broker.Plugin {
-			return []broker.Plugin{brokertest.Hooks("mount", mountByUser{}), brokertest.Hooks("trails", trail),
-				tenant.Plugin(), stream.Plugin(), workqueue.Plugin(), delayed.Plugin()}
+			return []broker.Plugin{brokertest.Hooks("mount", mountByUser{}), brokertest.Hooks("all", permitAll{}), brokertest.Hooks("trails", trail),
+				users.Plugin(), tenant.Plugin(), stream.Plugin(), workqueue.Plugin(), delayed.Plugin()}
 		}}
 	if size > 1 && r.IntN(2) == 0 {
 		o.Failover, o.FailoverAfter = 3*scenario.FailoverAfter, scenario.FailoverAfter
@@ -144,10 +154,13 @@ func randomClients(t *testing.T, seed uint64) {
 	}
 	o.Set = append(o.Set, fmt.Sprint("max_offline_messages=", limit), fmt.Sprint("max_online_messages=", limit),
 		"queue_when_full="+oneOf(r, "drop_new", "drop_oldest", "refuse"))
-	t.Logf("%d nodes, quota %s, %+v", size, quota, o)
+	t.Logf("%d nodes, quota %s, revocation %q, %+v", size, quota, revocation, o)
 	x := clustertest.Open(failOnError{t}, size, o)
 	if got := x.Node(1).Broker.Admin("tenant add mountpoint=acme max_queued_bytes=" + quota); !strings.HasPrefix(got, "Done") {
 		t.Fatal(got)
+	}
+	if revocation != "" {
+		addRoles(t, x.Node(1))
 	}
 	scenario.Sleep(o.FailoverAfter)
 
@@ -173,7 +186,7 @@ func randomClients(t *testing.T, seed uint64) {
 		}()
 	}
 	for _, mountpoint := range []string{"acme", "beta"} {
-		c := &crowd{t: t, nodes: x, size: size, mountpoint: mountpoint, limited: limit > 0, trails: trail,
+		c := &crowd{t: t, nodes: x, size: size, mountpoint: mountpoint, limited: limit > 0, revocation: revocation, trails: trail,
 			running: running, restarted: restarted, promised: map[string]bool{}, received: map[string]bool{}}
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
 		all.Go(func() { c.run(own) })
@@ -186,6 +199,18 @@ func randomClients(t *testing.T, seed uint64) {
 			name := pool.Budget().Name
 			if n := pool.UsedIn("acme") + pool.UsedIn("beta"); n != 0 && !outlastsClients(name) {
 				t.Errorf("node %d: the pool %s still has %d\n%s", i+1, name, n, sessionsOf(x.Node(i+1)))
+			}
+		}
+	}
+}
+
+// addRoles permits all that the clients do.
+func addRoles(t *testing.T, n *clustertest.Node) {
+	for _, mountpoint := range []string{"acme", "beta"} {
+		for _, line := range []string{"add", "allow topic=t", "allow topic=job", "allow topic=$stream/s", "allow topic=$queue/q",
+			"allow topic=a/# access=write", "allow topic=a/# access=read"} {
+			if got := n.Broker.Admin("role " + line + " role=r mountpoint=" + mountpoint); !strings.HasPrefix(got, "Done") {
+				t.Fatal(got)
 			}
 		}
 	}
@@ -222,7 +247,7 @@ func restartNodes(t *testing.T, x *clustertest.Nodes, r *rand.Rand, running chan
 
 // outlastsClients reports whether a pool may have charges when all sessions have ended.
 func outlastsClients(pool string) bool {
-	for _, prefix := range []string{"stream.", "queue.", "workqueue_leases", "retained", "cluster_", "tenant_memory", "tenant_replicated", "audit_"} {
+	for _, prefix := range []string{"stream.", "queue.", "workqueue_leases", "retained", "cluster_", "tenant_memory", "tenant_replicated", "audit_", "users"} {
 		if strings.HasPrefix(pool, prefix) {
 			return true
 		}
@@ -254,6 +279,9 @@ func (c *crowd) run(r *rand.Rand) {
 	repeat(c.publish)
 	if r.IntN(2) == 0 {
 		repeat(c.administer)
+	}
+	if c.revocation != "" {
+		repeat(c.revoke)
 	}
 	repeat(func(r *rand.Rand) {
 		keeper.Close()
@@ -349,6 +377,7 @@ func (c *crowd) answer(conn *client.Conn, id string, r *rand.Rand, answered floa
 			c.t.Errorf("a client of %s got %.20s", c.mountpoint, m.Payload)
 		}
 		if is {
+			c.expectPermitted(id, m)
 			c.trails.add(m.Topic, m.Payload, "sent to", id, conn.RemoteAddr(), conn.Version)
 		}
 		if ack := client.Answer(p); ack != nil && r.Float64() < answered {
@@ -387,16 +416,51 @@ func (c *crowd) publish(r *rand.Rand) {
 	}
 }
 
+// admin runs a command at a random node.
+func (c *crowd) admin(r *rand.Rand, line string) string {
+	c.running <- struct{}{}
+	defer func() { <-c.running }()
+	return c.nodes.Node(1 + r.IntN(c.size)).Broker.Admin(line)
+}
+
 // administer runs a command that leaves the messages of publish alone.
 func (c *crowd) administer(r *rand.Rand) {
 	id := func() string { return fmt.Sprint("c", r.IntN(randomIDs)) }
 	filter := oneOf(r, randomFilters[:7]...)
-	c.running <- struct{}{}
-	c.nodes.Node(1 + r.IntN(c.size)).Broker.Admin(oneOf(r, "queue move --yes topic=a/# to="+id(), "queue drop --yes topic=a/#", "queue peek",
-		"session disconnect", "session disconnect --cleanup", "session subscribe topic="+filter, "session unsubscribe topic="+filter,
-		"session reauthorize username="+c.mountpoint) + " client-id=" + id() + " --mountpoint=" + c.mountpoint)
-	<-c.running
+	commands := []string{"queue drop --yes topic=a/#", "queue peek", "session disconnect", "session disconnect --cleanup",
+		"session unsubscribe topic=" + filter, "session reauthorize username=" + c.mountpoint}
+	if c.revocation != "role remove" { // what an operator grants needs no rule
+		commands = append(commands, "queue move --yes topic=a/# to="+id(), "session subscribe topic="+filter)
+	}
+	c.admin(r, oneOf(r, commands...)+" client-id="+id()+" --mountpoint="+c.mountpoint)
 	scenario.Sleep(10 * time.Millisecond)
+}
+
+// revoke takes the permission to read a/# away for a while.
+func (c *crowd) revoke(r *rand.Rand) {
+	const transit = 30 * time.Millisecond // of a packet that was sent before
+	rule := " role=r topic=a/# access=read mountpoint=" + c.mountpoint
+	setRevoked := func(from time.Time) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.revoked = from
+	}
+	scenario.Sleep(oneOf(r, 50*time.Millisecond, 400*time.Millisecond))
+	if got := c.admin(r, c.revocation+rule); strings.HasPrefix(got, "Done") && !strings.Contains(got, "not reached") {
+		setRevoked(time.Now().Add(transit))
+	}
+	scenario.Sleep(oneOf(r, 100*time.Millisecond, 500*time.Millisecond))
+	setRevoked(time.Time{})
+	c.admin(r, "role allow"+rule)
+}
+
+func (c *crowd) expectPermitted(id string, m *packet.Publish) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.revoked.IsZero() && time.Now().After(c.revoked) && strings.HasPrefix(m.Topic, "a") {
+		c.t.Errorf("%s %s of %s got %s (QoS %d, DUP %t, RETAIN %t) %v after the revocation", time.Now().Format("04:05.000"), id, c.mountpoint,
+			m.Topic, m.QoS, m.Dup, m.Retain, time.Since(c.revoked))
+	}
 }
 
 // misbehave makes one connection.
