@@ -65,7 +65,7 @@ type trails struct {
 func nameOf(topic string, payload []byte) string { return fmt.Sprintf("%s %.30s", topic, payload) }
 
 func (x *trails) add(topic string, payload []byte, event ...any) {
-	if topic != "job" && topic != "t" {
+	if strings.HasPrefix(topic, "a") {
 		return
 	}
 	x.mu.Lock()
@@ -122,7 +122,7 @@ type crowd struct {
 	end        time.Time
 
 	mu       sync.Mutex
-	promised map[string]bool // by topic and payload: a message for job or t, whose publisher has its acknowledgement
+	promised map[string]bool // by topic and payload: a message for job, m or t, whose publisher has its acknowledgement
 	received map[string]bool // and one that a subscriber has acknowledged
 	revoked  time.Time       // from when no message on a/# may arrive; zero = they may
 }
@@ -207,7 +207,7 @@ func randomClients(t *testing.T, seed uint64) {
 // addRoles permits all that the clients do.
 func addRoles(t *testing.T, n *clustertest.Node) {
 	for _, mountpoint := range []string{"acme", "beta"} {
-		for _, line := range []string{"add", "allow topic=t", "allow topic=job", "allow topic=$stream/s", "allow topic=$queue/q",
+		for _, line := range []string{"add", "allow topic=t", "allow topic=job", "allow topic=m", "allow topic=$stream/s", "allow topic=$queue/q",
 			"allow topic=a/# access=write", "allow topic=a/# access=read"} {
 			if got := n.Broker.Admin("role " + line + " role=r mountpoint=" + mountpoint); !strings.HasPrefix(got, "Done") {
 				t.Fatal(got)
@@ -260,7 +260,11 @@ func oneOf[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
 func (c *crowd) run(r *rand.Rand) {
 	keeper := c.insist(r, scenario.Persistent("keeper"), 1)
 	_ = keeper.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "t", QoS: 1}, {Filter: "$share/j/job", QoS: 1}}})
-	scenario.Sleep(time.Second)
+	source := c.insist(r, scenario.Persistent("source"), 1)
+	_ = source.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "m", QoS: 1}}})
+	scenario.Sleep(time.Second / 2)
+	source.Close()
+	scenario.Sleep(time.Second / 2)
 	c.end = time.Now().Add(3 * time.Second)
 
 	var all sync.WaitGroup
@@ -277,6 +281,7 @@ func (c *crowd) run(r *rand.Rand) {
 		repeat(c.misbehave)
 	}
 	repeat(c.publish)
+	repeat(c.move)
 	if r.IntN(2) == 0 {
 		repeat(c.administer)
 	}
@@ -300,9 +305,12 @@ func (c *crowd) run(r *rand.Rand) {
 		c.expectPassedOn()
 	}
 	for i := range randomIDs {
-		c.insist(r, packet.Connect{ClientID: fmt.Sprint("c", i), CleanStart: true}, 1).Close()
+		// It is persistent, because one that ends with its connection does not end a session of which its node is unaware.
+		c.insist(r, packet.Connect{ClientID: fmt.Sprint("c", i), CleanStart: true, SessionExpiry: 1, HasSessionExpiry: true}, 1).Close()
 	}
-	scenario.Sleep(time.Minute)
+	scenario.Sleep(30 * time.Second)
+	c.move(r)
+	scenario.Sleep(30 * time.Second)
 	c.mu.Lock()
 	for m := range c.promised {
 		if !c.received[m] && !c.limited {
@@ -310,7 +318,9 @@ func (c *crowd) run(r *rand.Rand) {
 		}
 	}
 	c.mu.Unlock()
-	c.insist(r, packet.Connect{ClientID: "keeper", CleanStart: true}, 1).Close()
+	for _, id := range []string{"keeper", "source"} {
+		c.insist(r, packet.Connect{ClientID: id, CleanStart: true}, 1).Close()
+	}
 }
 
 // expectPassedOn checks that no client has unsent messages for the keeper's share group.
@@ -405,7 +415,7 @@ func (c *crowd) publish(r *rand.Rand) {
 	defer conn.Close()
 	_, err = conn.Connect(&packet.Connect{Version: mqtt.V5, ClientID: "publisher", CleanStart: true, Username: c.mountpoint, HasUsername: true})
 	for i := 0; i < 20 && err == nil; i++ {
-		m := &packet.Publish{Topic: oneOf(r, "job", "job", "t"), QoS: 1, PacketID: 1, Payload: fmt.Append(nil, c.mountpoint, r.Uint64())}
+		m := &packet.Publish{Topic: oneOf(r, "job", "job", "t", "m"), QoS: 1, PacketID: 1, Payload: fmt.Append(nil, c.mountpoint, r.Uint64())}
 		_ = conn.Send(m)
 		var p packet.Packet
 		if p, err = conn.Receive(); err == nil && p.Type() == packet.TypePuback && !p.(*packet.Puback).Code.IsError() {
@@ -421,6 +431,16 @@ func (c *crowd) admin(r *rand.Rand, line string) string {
 	c.running <- struct{}{}
 	defer func() { <-c.running }()
 	return c.nodes.Node(1 + r.IntN(c.size)).Broker.Admin(line)
+}
+
+// move gives the messages of the offline client source to the keeper.
+func (c *crowd) move(*rand.Rand) {
+	c.running <- struct{}{}
+	for i := range c.size { // it is at one of them
+		c.nodes.Node(i + 1).Broker.Admin("queue move --yes client-id=source to=keeper --mountpoint=" + c.mountpoint)
+	}
+	<-c.running
+	scenario.Sleep(10 * time.Millisecond)
 }
 
 // administer runs a command that leaves the messages of publish alone.

@@ -203,5 +203,6 @@ func (c *Conn) dropMissingBacklog(want backlogRange) {
 		return
 	}
 	c.srv.Registry.Lost(n)
+	defer cl.Flush(time.Now()) // for feeds, which have waited behind the backlog
 	c.log(slog.LevelError, "messages counted in the queue are not in the store", slog.Any("messages", n))
 }

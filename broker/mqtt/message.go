@@ -102,6 +102,7 @@ type Delivery struct {
 	QoS            QoS      // granted: min(published, subscribed), or the latter with upgrade_outgoing_qos
 	Retain         bool     // RETAIN flag of the outgoing packet
 	Separate       bool     // other subscription identifiers of the session get their own deliveries; not stored
+	Moved          bool     // an operator has moved the message to the session, so it needs no subscription; not stored
 	SubscriptionID uint32   // of a matching subscription, 0 = none has one
 	MoreIDs        []uint32 // further identifiers, only in entries that earlier versions have stored; read-only
 	Share          *Share   // the share group that the delivery is for, nil = none

@@ -174,7 +174,7 @@ func (d *dispatcher) expire(now time.Time) (next time.Time) {
 	}
 	if !d.due.IsZero() && !d.due.After(now) {
 		d.due = time.Time{}
-		for _, j := range d.returned {
+		for _, j := range d.jobs { // a leased one may return before its time
 			for _, end := range append(slices.Collect(maps.Values(j.avoid)), j.notBefore) {
 				if end.After(now) {
 					d.due = earliest(d.due, end)

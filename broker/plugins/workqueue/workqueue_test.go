@@ -462,3 +462,23 @@ func TestDeniedJobsDoNotBlockTheQueue(t *testing.T) {
 		r.says("spool list name=queue.q.rejected", "no permission")
 	})
 }
+
+// TestSkippedJobReturnsAfterAnotherDeadline: the retry of a job is not forgotten while another worker has that job.
+func TestSkippedJobReturnsAfterAnotherDeadline(t *testing.T) {
+	simulate(t, "queue.q.max_attempts=2 queue.q.retry_delay=10s", func(r *rig) {
+		small := r.worker(packet.Connect{ClientID: "small", MaximumPacketSize: 200}, 1)
+		r.publish("first")
+		ack(small, mqtt.UnspecifiedError, r.receive(small, "first")...)
+		timetest.Sleep(8 * time.Second)
+		large := strings.Repeat("x", 300)
+		r.publish(large)
+		timetest.Sleep(time.Second)
+		other := r.worker(packet.Connect{ClientID: "other", ReceiveMaximum: 1}, 1)
+		r.receive(other, large)
+		ack(small, 0, r.receive(small, "first")...)
+		timetest.Sleep(time.Second)
+		other.Close()
+		timetest.Sleep(time.Minute)
+		r.says("spool list name=queue.q.rejected", `client "small" cannot receive it`)
+	})
+}

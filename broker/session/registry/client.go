@@ -325,7 +325,7 @@ func (c *Client) passOrDrop(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *
 		return false
 	}
 	x := heirs{flush: c.reg.HandOver(now, c, true, []mqtt.Queued{{Message: m, Delivery: d}}, b)}
-	if !b.Empty() {
+	if len(b.Ops) > 0 {
 		x.ticket = b.Ticket()
 	}
 	c.Lock()

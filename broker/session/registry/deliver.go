@@ -77,31 +77,46 @@ func (c *Client) replacing() bool {
 	return s.unsubmitted[c.key].count > 0
 }
 
-// moveLater repeats deliverMoved until it succeeds, with a batch of its own on which b depends. Called with the lock held.
+// lateMove is a message from another node that waits for deliverMoved. That node keeps it until done is called.
+type lateMove struct {
+	mqtt.Queued
+	done func(error)
+}
+
+// moveLater has deliverMoved repeated until it succeeds, in a batch on which b depends. Called with the lock held.
 func (c *Client) moveLater(m *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
-	done, previous, next := b.AddDependency(), c.ensurePending().moving, make(chan struct{})
-	c.pending.moving = next
-	go func() {
-		defer close(next)
-		if previous != nil {
-			<-previous
-		}
-		own := store.Batch{Admitted: true}
-		var polls retry.Backoff
-		for !c.deliverMoved(time.Now(), m, d, &own) {
-			if !retry.SleepUnless(c.reg.closed, nextPoll(&polls)) {
-				done(ErrMigrating)
-				return
-			}
-		}
-		c.reg.commit(&own, done)
+	x := c.ensurePending()
+	if x.moving == nil {
+		go c.moveWaiting()
+	}
+	x.moving = append(x.moving, lateMove{mqtt.Queued{Message: m, Delivery: d}, b.AddDependency()})
+}
+
+// moveWaiting delivers the messages of moveLater in order, until there are none.
+func (c *Client) moveWaiting() {
+	var polls retry.Backoff
+	for n := 0; ; {
 		c.Lock()
-		if c.pending != nil && c.pending.moving == next {
+		list := c.pending.moving[n:]
+		if c.pending.moving = list; len(list) == 0 {
 			c.pending.moving = nil
+			c.releasePending()
 		}
 		c.Unlock()
-		c.Flush(time.Now())
-	}()
+		if len(list) == 0 {
+			return
+		}
+		closed, b := !retry.SleepUnless(c.reg.closed, nextPoll(&polls)), store.Batch{Admitted: true}
+		for n = 0; n < len(list) && (closed || c.deliverMoved(time.Now(), list[n].Message, list[n].Delivery, &b)); n++ {
+			b.Then(list[n].done)
+		}
+		if closed {
+			b.Discard(ErrMigrating)
+		} else {
+			c.reg.commit(&b, nil)
+			c.Flush(time.Now())
+		}
+	}
 }
 
 // deliverRouted is deliverLocked for a message from the router.

@@ -415,12 +415,12 @@ func (v Migrations) CancelArrival(key mqtt.SessionKey, b *store.Batch) {
 // DeliverForwarded delivers a message that another node has forwarded for one session, once per identifier of
 // the subscriptions that match, or once as it is if d.Separate or d.Share is set. counts is called with the client's
 // lock held; wanted says whether a subscription matches. It returns the client if that needs a flush. found
-// is false if there is no session. moved says that an operator has sent the message, so that it needs no subscription.
+// is false if there is no session.
 //
 // If counts returns a function late, the message belongs into the session's gap. late is called to store it, if the limits permit.
 //
 // Spec: MQTT 5.0 §3.3.4.
-func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt.Message, d mqtt.Delivery, moved bool, b *store.Batch,
+func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt.Message, d mqtt.Delivery, b *store.Batch,
 	counts func(wanted bool) (is bool, late func())) (flush *Client, found bool) {
 	var to *Client
 	var ids []uint32
@@ -439,7 +439,7 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 		if !is {
 			return
 		}
-		if moved && late == nil && (c.replacing() || c.pending != nil && c.pending.moving != nil) {
+		if d.Moved && late == nil && (c.replacing() || c.pending != nil && c.pending.moving != nil) {
 			v.r.Metrics.DeliveriesMade.Inc(1)
 			c.moveLater(m, d, b)
 			return
@@ -448,7 +448,7 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 			v.r.Metrics.DeliveriesMade.Inc(1)
 			return
 		}
-		if !wanted && !moved && c.st.NoteStray(now, &mqtt.Queued{Message: m, Delivery: d}) {
+		if !wanted && !d.Moved && c.st.NoteStray(now, &mqtt.Queued{Message: m, Delivery: d}) {
 			c.StoreRecord()
 			if c.online {
 				c.conn.Recheck()

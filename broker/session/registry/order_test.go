@@ -146,13 +146,13 @@ func TestMove_DuringCleanStart(t *testing.T) {
 		attach(r, e, time.Hour, nil)
 		c, conn, submit := cleanStart(r, time.Hour)
 		r.Detach(time.Now(), c, conn, false)
-		d, topics := mqtt.Delivery{QoS: mqtt.AtLeastOnce}, []string{"1", "2", "3"}
+		d, topics := mqtt.Delivery{QoS: mqtt.AtLeastOnce, Moved: true}, []string{"1", "2", "3"}
 		var b store.Batch
 		if c.deliverMoved(time.Now(), &mqtt.Message{Topic: "local", QoS: d.QoS}, d, &b) {
 			t.Error("a move on this node is not refused")
 		}
 		for _, topic := range topics {
-			r.Migrations().DeliverForwarded(time.Now(), c.key, &mqtt.Message{Topic: topic, QoS: d.QoS}, d, true, &b,
+			r.Migrations().DeliverForwarded(time.Now(), c.key, &mqtt.Message{Topic: topic, QoS: d.QoS}, d, &b,
 				func(bool) (bool, func()) { return true, nil })
 		}
 		acknowledged := make(chan error, 1)

@@ -16,7 +16,7 @@ type pendingWork struct {
 	ending    bool           // the session has ended before its routes were held, and that may not be committed
 	arriving  *arriving      // the older part of the queue is still being transferred
 	displaced *displacedWill // until the connection is accepted
-	moving    chan struct{}  // closed when the last moveLater has submitted its message
+	moving    []lateMove     // not nil while moveWaiting runs
 
 	removals atomic.Int32 // batches of Removing that are not committed; their callbacks do not take the lock
 }

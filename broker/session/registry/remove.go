@@ -155,7 +155,7 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 		now, i, stopped := time.Now(), 0, errFull
 		for ; i < len(items) && to.Room(); i++ {
 			it := &items[i]
-			d := mqtt.Delivery{QoS: it.Delivery.QoS, Retain: it.Delivery.Retain}
+			d := mqtt.Delivery{QoS: it.Delivery.QoS, Retain: it.Delivery.Retain, Moved: true}
 			m := *it.Message
 			m.ID = 0 // else it could be mistaken for a duplicate of a message that was routed to the recipient
 			if local, is := to.(*Client); !is {

@@ -164,13 +164,13 @@ const (
 
 // of returns p for a delivery that the session was to get.
 func (p forwardHeader) of(d mqtt.Delivery) forwardHeader {
-	p.separate, p.share, p.id = d.Separate, d.Share, d.SubscriptionID
+	p.separate, p.share, p.id, p.operator = d.Separate, d.Share, d.SubscriptionID, p.operator || d.Moved
 	return p
 }
 
 // delivery is the inverse of of. It takes QoS and Retain from d.
 func (p forwardHeader) delivery(d mqtt.Delivery) mqtt.Delivery {
-	return mqtt.Delivery{QoS: d.QoS, Retain: d.Retain, Separate: p.separate, Share: p.share, SubscriptionID: p.id}
+	return mqtt.Delivery{QoS: d.QoS, Retain: d.Retain, Separate: p.separate, Moved: p.operator, Share: p.share, SubscriptionID: p.id}
 }
 
 func (p forwardHeader) address(client string) peer.Address {
@@ -311,7 +311,7 @@ func (m *Migrator) deliverOrPass(now time.Time, client string, p forwardHeader, 
 	var to membership.Node
 	taken := false
 	how := p.delivery(d)
-	flush, found := m.node.Registry.Migrations().DeliverForwarded(now, format.ParseSession(client), msg, how, p.operator, b, func(wanted bool) (bool, func()) {
+	flush, found := m.node.Registry.Migrations().DeliverForwarded(now, format.ParseSession(client), msg, how, b, func(wanted bool) (bool, func()) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		to, taken = m.takeForwarded(client, c, wanted || due)
