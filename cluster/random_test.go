@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -124,6 +125,7 @@ type crowd struct {
 	mu       sync.Mutex
 	promised map[string]bool // by topic and payload: a message for job, m or t, whose publisher has its acknowledgement
 	received map[string]bool // and one that a subscriber has acknowledged
+	history  []string        // of connections, subscriptions, revocations and received messages on a/#
 	revoked  time.Time       // from when no message on a/# may arrive; zero = they may
 }
 
@@ -452,7 +454,9 @@ func (c *crowd) administer(r *rand.Rand) {
 	if c.revocation != "role remove" { // what an operator grants needs no rule
 		commands = append(commands, "queue move --yes topic=a/# to="+id(), "session subscribe topic="+filter)
 	}
-	c.admin(r, oneOf(r, commands...)+" client-id="+id()+" --mountpoint="+c.mountpoint)
+	command, target := oneOf(r, commands...), id()
+	c.record(target, "%s", command)
+	c.admin(r, command+" client-id="+target+" --mountpoint="+c.mountpoint)
 	scenario.Sleep(10 * time.Millisecond)
 }
 
@@ -467,19 +471,35 @@ func (c *crowd) revoke(r *rand.Rand) {
 	}
 	scenario.Sleep(oneOf(r, 50*time.Millisecond, 400*time.Millisecond))
 	if got := c.admin(r, c.revocation+rule); strings.HasPrefix(got, "Done") && !strings.Contains(got, "not reached") {
+		c.record("", "revoked")
 		setRevoked(time.Now().Add(transit))
 	}
 	scenario.Sleep(oneOf(r, 100*time.Millisecond, 500*time.Millisecond))
 	setRevoked(time.Time{})
 	c.admin(r, "role allow"+rule)
+	c.record("", "allowed")
+}
+
+// record adds an event of a client, or with "" of all, to the history.
+func (c *crowd) record(id, format string, args ...any) {
+	if c.revocation != "" {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.history = append(c.history, id+" "+time.Now().Format("04:05.000 ")+fmt.Sprintf(format, args...))
+	}
 }
 
 func (c *crowd) expectPermitted(id string, m *packet.Publish) {
+	if !strings.HasPrefix(m.Topic, "a") {
+		return
+	}
+	c.record(id, "got %s, QoS %d, ID %d, DUP %t, RETAIN %t", m.Topic, m.QoS, m.PacketID, m.Dup, m.Retain)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.revoked.IsZero() && time.Now().After(c.revoked) && strings.HasPrefix(m.Topic, "a") {
-		c.t.Errorf("%s %s of %s got %s (QoS %d, DUP %t, RETAIN %t) %v after the revocation", time.Now().Format("04:05.000"), id, c.mountpoint,
-			m.Topic, m.QoS, m.Dup, m.Retain, time.Since(c.revoked))
+	if !c.revoked.IsZero() && time.Now().After(c.revoked) {
+		own := slices.DeleteFunc(slices.Clone(c.history), func(line string) bool { return line[0] != ' ' && !strings.HasPrefix(line, id) })
+		c.t.Errorf("%s of %s got a message without permission:\n%s", id, c.mountpoint, strings.Join(own[max(0, len(own)-100):], "\n"))
+		c.revoked = time.Time{}
 	}
 }
 
@@ -496,6 +516,8 @@ func (c *crowd) misbehave(r *rand.Rand) {
 		return
 	}
 	defer conn.Close()
+	c.record(p.ClientID, "connected to %v, clean start %t, expiry %d", conn.RemoteAddr(), p.CleanStart, p.SessionExpiry)
+	defer c.record(p.ClientID, "closed")
 	filters := randomFilters
 	if c.mountpoint == "acme" {
 		filters = append([]string{"$stream/s", "$queue/q"}, filters...)
@@ -508,8 +530,10 @@ func (c *crowd) misbehave(r *rand.Rand) {
 				q = 1
 			}
 			next = &packet.Subscribe{PacketID: 100 + id, Topics: []packet.TopicFilter{{Filter: filter, QoS: q}}}
+			c.record(p.ClientID, "subscribes to %s", filter)
 		case 2:
 			next = &packet.Unsubscribe{PacketID: 100 + id, Filters: []string{filter}}
+			c.record(p.ClientID, "unsubscribes from %s", filter)
 		default:
 			next = &packet.Publish{Topic: oneOf(r, "", "", "", "$delayed/1/") + oneOf(r, randomTopics...), QoS: q, PacketID: uint16(min(q, 1)) * (1 + id),
 				Retain: r.IntN(4) == 0, MessageExpiry: 1, HasMessageExpiry: r.IntN(4) == 0, Payload: []byte(strings.Repeat(c.mountpoint, oneOf(r, 0, 1, 500)))}

@@ -83,6 +83,9 @@ func (c *Conn) sendFirstRetained(now time.Time, cl *registry.Client, pages []ret
 	for i := range pages {
 		p := &pages[i]
 		if free {
+			if _, there := cl.Session().Subscription(p.job.sub.Filter); !there && len(p.list) > 0 { // UNSUBSCRIBE did not wait for SUBACK
+				cl.NoteLate(now, p.job.sub)
+			}
 			placed = placed || len(p.list) > 0
 			after = append(after, c.deliverRetained(now, cl, p, &b)...)
 		}

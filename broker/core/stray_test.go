@@ -1,6 +1,8 @@
 package core_test
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,6 +43,52 @@ func TestLateForwardedMessageNeedsPermission(t *testing.T) {
 			if m := c.Take(); m.Topic != "open/1" {
 				t.Errorf("online %t: got %s", online, m.Topic)
 			}
+		})
+	}
+}
+
+// TestMessageAfterUnsubscribeNeedsPermission: a message that enters the session just after its subscription has ended is resent only as long as
+// that is permitted.
+func TestMessageAfterUnsubscribeNeedsPermission(t *testing.T) {
+	for name, late := range map[string]func(*brokertest.Broker, *brokertest.Client){
+		"retained": func(b *brokertest.Broker, c *brokertest.Client) {
+			c.Publish(packet.Publish{Topic: "secret/1", QoS: 1, Retain: true, Payload: []byte("x")})
+			c.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "secret/+", QoS: 1}}},
+				&packet.Unsubscribe{PacketID: 2, Filters: []string{"secret/+"}})
+		},
+		"being routed": func(b *brokertest.Broker, c *brokertest.Client) {
+			c.Subscribe(1, "secret/+")
+			c.Send(&packet.Unsubscribe{PacketID: 2, Filters: []string{"secret/+"}})
+			brokertest.Await[*packet.Unsuback](c)
+			var batch store.Batch
+			cl := b.Registry.Get(mqtt.SessionKey{ClientID: "c"})
+			cl.Deliver(time.Now(), packet.Single(&mqtt.Message{Topic: "secret/1", QoS: 1}), mqtt.Delivery{QoS: 1}, mqtt.Offline, &batch)
+			batch.Submit(b.Store, func(error) {})
+			cl.Flush(time.Now())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), ACL: "topic secret/#\n"})
+				login := packet.Connect{Version: mqtt.V311, ClientID: "c"}
+				c, _ := b.Connect(login)
+				late(b, c)
+				for p, err := c.Receive(); err == nil; p, err = c.Receive() {
+					t.Log("not acknowledged:", p.Type())
+				}
+				c.Close()
+				c, _ = b.Connect(login)
+				brokertest.Await[*packet.Publish](c)
+				c.Close()
+
+				narrow := filepath.Join(t.TempDir(), "acl")
+				if err := os.WriteFile(narrow, []byte("topic open/#\n"), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				b.Set("acl.acl_file=" + narrow)
+				c, _ = b.Connect(login)
+				c.Silent(time.Second)
+			})
 		})
 	}
 }

@@ -21,7 +21,7 @@ type endedSubscriptions struct {
 	// Shared is set if one was a shared subscription, even if List had no room for it.
 	Shared bool `json:"shared,omitempty"`
 
-	revokedAt time.Time // of the last revocation in this process, or when a share group was left
+	endedAt time.Time // of the last subscription that has ended in this process
 }
 
 type endedSubscription struct {
@@ -36,7 +36,7 @@ const (
 	maxEndedBytes = 4 << 10 // of one session
 	// maxScan is the number of messages or subscriptions up to which they are compared one by one.
 	maxScan = 128
-	// routingTime is how long messages that were being routed at a revocation may still arrive.
+	// routingTime is how long messages that were being routed at the end of a subscription may still arrive.
 	routingTime = time.Second
 )
 
@@ -87,15 +87,13 @@ func decodeEnded(text string) *endedSubscriptions {
 func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, revoked bool) (changed bool) {
 	e := endedSubscription{Sent: sent, Revoked: true}
 	s.PruneEnded(now)
+	l := ensure(&s.ended)
+	l.endedAt = now
 	if !revoked {
 		e = (endedSubscription{sent, sub.QoS, sub.Requested, sub.ByHook, false})
 		if !s.MayHold(sub) {
 			return sub.ShareName != "" && s.NoteLeftGroup(now) // one may still be being routed
 		}
-	}
-	l := ensure(&s.ended)
-	if revoked {
-		l.revokedAt = now
 	}
 	if sub.ShareName != "" && !l.Shared {
 		l.Shared, changed = true, true
@@ -103,11 +101,26 @@ func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, rev
 	return s.addEnded(e) || changed
 }
 
+// JustEnded reports whether a subscription has ended so recently that the router may still deliver a message for it.
+func (s *State) JustEnded(now time.Time) bool {
+	return s.ended != nil && now.Sub(s.ended.endedAt) <= routingTime
+}
+
+// NoteLate precedes retained messages for a subscription that has ended since it was permitted. It reports the same as NoteStray.
+func (s *State) NoteLate(now time.Time, sub mqtt.Subscription) (changed bool) {
+	l := ensure(&s.ended)
+	l.endedAt = now
+	known := slices.ContainsFunc(l.List, func(e endedSubscription) bool { return e.Sent == sub.Filter })
+	return !known && s.addEnded(endedSubscription{sub.Filter, sub.QoS, sub.Requested, sub.ByHook, false})
+}
+
 // NoteStray precedes a message for a subscription that has ended, and that the session may have forgotten since. The message then needs a
 // permission for its topic, or for its share group. It reports whether the session record must be stored again, and the client's permissions be checked.
 func (s *State) NoteStray(now time.Time, it *mqtt.Queued) (changed bool) {
 	l := ensure(&s.ended)
-	l.revokedAt = now // keeps the list until the message is queued
+	if now.After(l.endedAt) { // keeps the list until the message is queued
+		l.endedAt = now
+	}
 	known := slices.ContainsFunc(l.List, func(e endedSubscription) bool { return delivers(e.subscription(), it) })
 	e := endedSubscription{Sent: it.Message.Topic, QoS: it.Delivery.QoS}
 	if g := it.Delivery.Share; g != nil {
@@ -143,7 +156,7 @@ func (s *State) WithUnknownEnded(store func()) {
 // NoteLeftGroup sets LeftGroup, for at least routingTime. It reports whether the session record must be stored again.
 func (s *State) NoteLeftGroup(now time.Time) (changed bool) {
 	l := ensure(&s.ended)
-	changed, l.Shared, l.revokedAt = !l.Shared, true, now
+	changed, l.Shared, l.endedAt = !l.Shared, true, now
 	return changed
 }
 
@@ -191,7 +204,7 @@ func (s *State) PruneEnded(now time.Time) {
 
 // pruneEnded is separate so that PruneEnded is inlined.
 func (s *State) pruneEnded(now time.Time) {
-	if s.Queue.Len()+s.window.len()+s.backlog.len() == 0 && now.Sub(s.ended.revokedAt) > routingTime {
+	if s.Queue.Len()+s.window.len()+s.backlog.len() == 0 && now.Sub(s.ended.endedAt) > routingTime {
 		s.ended = nil
 	}
 }

@@ -448,11 +448,8 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 			v.r.Metrics.DeliveriesMade.Inc(1)
 			return
 		}
-		if !wanted && !d.Moved && c.st.NoteStray(now, &mqtt.Queued{Message: m, Delivery: d}) {
-			c.StoreRecord()
-			if c.online {
-				c.conn.Recheck()
-			}
+		if !wanted && !d.Moved {
+			c.endedChanged(c.st.NoteStray(now, &mqtt.Queued{Message: m, Delivery: d}))
 		}
 		if late != nil {
 			if why := c.admitLate(now, m, d); why == mqtt.DropNone {
