@@ -83,12 +83,17 @@ func (x *trails) OnOfflineMessage(key mqtt.SessionKey, _ mqtt.Delivery, m *mqtt.
 	x.add(m.Topic, m.Payload, "queued for", key.ClientID)
 }
 
-// mountByUser admits each client to the mountpoint that its user name gives, with the role r.
+// mountByUser admits each client to the mountpoint that its user name gives, with the role r, or after the prefix guest with that role.
 type mountByUser struct{}
 
 func (mountByUser) AuthOnRegister(_ context.Context, q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
-	return hook.Accept, &hook.RegisterResult{Key: &mqtt.SessionKey{Mountpoint: q.Client.Username, ClientID: q.Client.Key.ClientID},
-		Grants: &acl.Grants{Roles: []string{"r"}}}
+	role := "r"
+	mountpoint, is := strings.CutPrefix(q.Client.Username, guest)
+	if is {
+		role = guest
+	}
+	return hook.Accept, &hook.RegisterResult{Key: &mqtt.SessionKey{Mountpoint: mountpoint, ClientID: q.Client.Key.ClientID},
+		Grants: &acl.Grants{Roles: []string{role}}}
 }
 
 // permitAll makes the role irrelevant.
@@ -103,6 +108,9 @@ func (permitAll) AuthOnPublish(context.Context, *hook.Publish) (hook.Verdict, *h
 }
 
 const randomIDs = 6
+
+// guest is the role of clients that take over the sessions of others, and may never read a/#.
+const guest = "guest"
 
 var (
 	randomTopics  = []string{"a", "a/b", "a/stream", "a/queue"}
@@ -123,7 +131,7 @@ type crowd struct {
 	end        time.Time
 
 	mu       sync.Mutex
-	promised map[string]bool // by topic and payload: a message for job, m or t, whose publisher has its acknowledgement
+	promised map[string]bool // by topic and payload: a message of publish, whose publisher has its acknowledgement
 	received map[string]bool // and one that a subscriber has acknowledged
 	history  []string        // of connections, subscriptions, revocations and received messages on a/#
 	revoked  time.Time       // from when no message on a/# may arrive; zero = they may
@@ -142,6 +150,7 @@ func randomClients(t *testing.T, seed uint64) {
 			"shared_subscription_policy=" + oneOf(r, "prefer_local", "random", "prefer_online_before_local"),
 			"shared_subscription_strategy=" + oneOf(r, "round_robin", "round_robin", "hash_clientid", "hash_topic", "sticky"),
 			"overlapping_subscriptions=" + oneOf(r, "merge", "each"), "upgrade_outgoing_qos=" + oneOf(r, "off", "off", "on"),
+			"session_owner=any", "stream.r.topic=r", "stream.r.mountpoint=acme", "queue.w.topic=w", "queue.w.mountpoint=acme", "queue.w.max_attempts=1000",
 			"stream.s.topic=a/stream", "stream.s.mountpoint=acme", "queue.q.topic=a/queue", "queue.q.mountpoint=acme"},
 		Plugins: func() []broker.Plugin {
 			return []broker.Plugin{brokertest.Hooks("mount", mountByUser{}), brokertest.Hooks("all", permitAll{}), brokertest.Hooks("trails", trail),
@@ -162,7 +171,7 @@ func randomClients(t *testing.T, seed uint64) {
 		t.Fatal(got)
 	}
 	if revocation != "" {
-		addRoles(t, x.Node(1))
+		addRoles(t, x.Node(1), revocation)
 	}
 	scenario.Sleep(o.FailoverAfter)
 
@@ -206,13 +215,18 @@ func randomClients(t *testing.T, seed uint64) {
 	}
 }
 
-// addRoles permits all that the clients do.
-func addRoles(t *testing.T, n *clustertest.Node) {
+// addRoles permits all that the clients do, except that guests have the revocation from the start.
+func addRoles(t *testing.T, n *clustertest.Node, revocation string) {
+	lines := []string{"role add", "role allow topic=a/# access=write", "role allow topic=a/# access=read"}
+	for topic := range strings.FieldsSeq("t job m r w $stream/r $stream/s $queue/q $queue/w") {
+		lines = append(lines, "role allow topic="+topic)
+	}
 	for _, mountpoint := range []string{"acme", "beta"} {
-		for _, line := range []string{"add", "allow topic=t", "allow topic=job", "allow topic=m", "allow topic=$stream/s", "allow topic=$queue/q",
-			"allow topic=a/# access=write", "allow topic=a/# access=read"} {
-			if got := n.Broker.Admin("role " + line + " role=r mountpoint=" + mountpoint); !strings.HasPrefix(got, "Done") {
-				t.Fatal(got)
+		for role, lines := range map[string][]string{"r": lines, guest: slices.Concat(lines, []string{revocation + " topic=a/# access=read"})} {
+			for _, line := range lines {
+				if got := n.Broker.Admin(line + " role=" + role + " mountpoint=" + mountpoint); !strings.HasPrefix(got, "Done") {
+					t.Fatal(got)
+				}
 			}
 		}
 	}
@@ -262,6 +276,9 @@ func oneOf[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
 func (c *crowd) run(r *rand.Rand) {
 	keeper := c.insist(r, scenario.Persistent("keeper"), 1)
 	_ = keeper.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "t", QoS: 1}, {Filter: "$share/j/job", QoS: 1}}})
+	if c.mountpoint == "acme" {
+		_ = keeper.Send(&packet.Subscribe{PacketID: 2, Topics: []packet.TopicFilter{{Filter: "$stream/r", QoS: 1}, {Filter: "$queue/w", QoS: 1}}})
+	}
 	source := c.insist(r, scenario.Persistent("source"), 1)
 	_ = source.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "m", QoS: 1}}})
 	scenario.Sleep(time.Second / 2)
@@ -350,7 +367,7 @@ func (c *crowd) report(name, problem string) {
 
 // connect connects to a random node, and returns nil if that fails. The client then answers so great a part of the packets.
 func (c *crowd) connect(r *rand.Rand, p packet.Connect, answered float64) *client.Conn {
-	p.Version, p.Username, p.HasUsername = mqtt.V5, c.mountpoint, true
+	p.Version, p.Username, p.HasUsername = mqtt.V5, p.Username+c.mountpoint, true
 	if answered < 1 && r.IntN(3) == 0 {
 		p.Version = mqtt.V311
 	}
@@ -364,7 +381,7 @@ func (c *crowd) connect(r *rand.Rand, p packet.Connect, answered float64) *clien
 		conn.Close()
 		return nil
 	}
-	go c.answer(conn, p.ClientID, rand.New(rand.NewPCG(r.Uint64(), 0)), answered)
+	go c.answer(conn, &p, rand.New(rand.NewPCG(r.Uint64(), 0)), answered)
 	return client.New(conn.Conn, p.Version) // for writing; that goroutine owns conn
 }
 
@@ -378,8 +395,8 @@ func (c *crowd) insist(r *rand.Rand, p packet.Connect, answered float64) *client
 	panic(p.ClientID + " cannot connect")
 }
 
-func (c *crowd) answer(conn *client.Conn, id string, r *rand.Rand, answered float64) {
-	for {
+func (c *crowd) answer(conn *client.Conn, login *packet.Connect, r *rand.Rand, answered float64) {
+	for id := login.ClientID; ; {
 		p, err := conn.Receive()
 		if err != nil {
 			return
@@ -389,7 +406,7 @@ func (c *crowd) answer(conn *client.Conn, id string, r *rand.Rand, answered floa
 			c.t.Errorf("a client of %s got %.20s", c.mountpoint, m.Payload)
 		}
 		if is {
-			c.expectPermitted(id, m)
+			c.expectPermitted(id, strings.HasPrefix(login.Username, guest), m)
 			c.trails.add(m.Topic, m.Payload, "sent to", id, conn.RemoteAddr(), conn.Version)
 		}
 		if ack := client.Answer(p); ack != nil && r.Float64() < answered {
@@ -416,9 +433,14 @@ func (c *crowd) publish(r *rand.Rand) {
 	conn := client.New(socket, mqtt.V5)
 	defer conn.Close()
 	_, err = conn.Connect(&packet.Connect{Version: mqtt.V5, ClientID: "publisher", CleanStart: true, Username: c.mountpoint, HasUsername: true})
+	topics := []string{"job", "job", "t", "m", "$delayed/1/t", "$delayed/1/job"}
+	if c.mountpoint == "acme" {
+		topics = append(topics, "r", "w")
+	}
 	for i := 0; i < 20 && err == nil; i++ {
-		m := &packet.Publish{Topic: oneOf(r, "job", "job", "t", "m"), QoS: 1, PacketID: 1, Payload: fmt.Append(nil, c.mountpoint, r.Uint64())}
+		m := &packet.Publish{Topic: oneOf(r, topics...), QoS: 1, PacketID: 1, Payload: fmt.Append(nil, c.mountpoint, r.Uint64())}
 		_ = conn.Send(m)
+		m.Topic = strings.TrimPrefix(m.Topic, "$delayed/1/")
 		var p packet.Packet
 		if p, err = conn.Receive(); err == nil && p.Type() == packet.TypePuback && !p.(*packet.Puback).Code.IsError() {
 			c.trails.add(m.Topic, m.Payload, "acknowledged by", conn.RemoteAddr())
@@ -489,17 +511,17 @@ func (c *crowd) record(id, format string, args ...any) {
 	}
 }
 
-func (c *crowd) expectPermitted(id string, m *packet.Publish) {
+func (c *crowd) expectPermitted(id string, isGuest bool, m *packet.Publish) {
 	if !strings.HasPrefix(m.Topic, "a") {
 		return
 	}
 	c.record(id, "got %s, QoS %d, ID %d, DUP %t, RETAIN %t", m.Topic, m.QoS, m.PacketID, m.Dup, m.Retain)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.revoked.IsZero() && time.Now().After(c.revoked) {
+	if isGuest || !c.revoked.IsZero() && time.Now().After(c.revoked) {
 		own := slices.DeleteFunc(slices.Clone(c.history), func(line string) bool { return line[0] != ' ' && !strings.HasPrefix(line, id) })
 		c.t.Errorf("%s of %s got a message without permission:\n%s", id, c.mountpoint, strings.Join(own[max(0, len(own)-100):], "\n"))
-		c.revoked = time.Time{}
+		c.history, c.revoked = nil, time.Time{}
 	}
 }
 
@@ -511,22 +533,25 @@ func (c *crowd) misbehave(r *rand.Rand) {
 		p.Will = &packet.Will{Topic: oneOf(r, "a", "a/queue", "$delayed/1/a/b"), Payload: []byte(c.mountpoint), QoS: mqtt.QoS(r.IntN(3)),
 			Retain: r.IntN(2) == 0, Delay: oneOf[uint32](r, 0, 1)}
 	}
+	if c.revocation != "" {
+		p.Username = oneOf(r, "", "", "", guest)
+	}
 	conn := c.connect(r, p, oneOf(r, 0, 0.7, 0.999))
 	if conn == nil {
 		return
 	}
 	defer conn.Close()
-	c.record(p.ClientID, "connected to %v, clean start %t, expiry %d", conn.RemoteAddr(), p.CleanStart, p.SessionExpiry)
+	c.record(p.ClientID, "connected to %v as %q, clean start %t, expiry %d", conn.RemoteAddr(), p.Username, p.CleanStart, p.SessionExpiry)
 	defer c.record(p.ClientID, "closed")
 	filters := randomFilters
 	if c.mountpoint == "acme" {
-		filters = append([]string{"$stream/s", "$queue/q"}, filters...)
+		filters = append([]string{"$stream/s", "$queue/q", "$queue/w"}, filters...)
 	}
 	for id := range uint16(r.IntN(20)) {
 		var next packet.Packet
 		switch filter, q := oneOf(r, filters...), mqtt.QoS(r.IntN(3)); r.IntN(6) {
 		case 0, 1:
-			if strings.HasSuffix(filter, "job") {
+			if strings.HasSuffix(filter, "job") || filter == "$queue/w" {
 				q = 1
 			}
 			next = &packet.Subscribe{PacketID: 100 + id, Topics: []packet.TopicFilter{{Filter: filter, QoS: q}}}
