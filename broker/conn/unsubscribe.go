@@ -254,10 +254,12 @@ func (s *Server) revertChange(cl *registry.Client, x *change) {
 		}
 		s.Router.Subscribe(cl.Key().Mountpoint, x.old, cl, x.st.Persistent())
 	} else if now, has := x.st.Unsubscribed(x.sent); has {
+		cl.NoteEnded(time.Now(), x.sent, now, false)
 		s.Router.Unsubscribe(cl.Key().Mountpoint, now, cl)
 	}
 	cl.StoreSubscriptions(x.sent)
 	if c, _ := cl.Connection().(*Conn); c != nil {
+		c.SyncFilter(cl)
 		c.SyncFeed(x.sent)
 	}
 	cl.Account()

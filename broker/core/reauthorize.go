@@ -310,6 +310,10 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 		return false, nil
 	}
 	old, had := st.Subscription(sent)
+	if had && refusedTo != nil && subscribedSince(refusedTo, sent) {
+		c.Unlock()
+		return false, nil
+	}
 	record := st.LastPut()
 	online, _ := c.Connection().(*conn.Conn)
 	stays := sub != nil && topic.Join(sub.ShareName, sub.Filter) == sent
@@ -365,6 +369,12 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 		c.PassOn(mqtt.Share{Name: old.ShareName, Filter: old.Filter}, true)
 	}
 	return true, <-done
+}
+
+// subscribedSince reports whether a session had no subscription to a filter when info was taken. A refusal is then not about its present one.
+func subscribedSince(info *registry.Info, sent string) bool {
+	_, had := info.Subscriptions[sent]
+	return !had
 }
 
 // submit commits a batch, which may be empty, and returns the channel for the result.

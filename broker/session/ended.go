@@ -7,6 +7,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
+	"github.com/lunemq/lunemq/broker/store"
 )
 
 // Messages can outlive their subscription, in the queue or in flight. Permissions apply to subscriptions, so a session remembers
@@ -22,6 +23,9 @@ type endedSubscriptions struct {
 	Shared bool `json:"shared,omitempty"`
 
 	endedAt time.Time // of the last subscription that has ended in this process
+	// recent have ended without messages. One moves to List if a message for it was still being routed.
+	recent []endedSubscription
+	forgot bool // recent had no room for one
 }
 
 type endedSubscription struct {
@@ -56,9 +60,16 @@ func delivers(sub mqtt.Subscription, it *mqtt.Queued) bool {
 	return sub.ShareName == "" && topic.Match(sub.Filter, it.Message.Topic)
 }
 
-func (l *endedSubscriptions) bytes() (n int64) {
-	for i := 0; l != nil && i < len(l.List); i++ {
-		n += l.List[i].bytes()
+func (l *endedSubscriptions) bytes() int64 {
+	if l == nil {
+		return 0
+	}
+	return endedBytes(l.List) + endedBytes(l.recent)
+}
+
+func endedBytes(list []endedSubscription) (n int64) {
+	for i := range list {
+		n += list[i].bytes()
 	}
 	return n
 }
@@ -88,10 +99,18 @@ func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, rev
 	e := endedSubscription{Sent: sent, Revoked: true}
 	s.PruneEnded(now)
 	l := ensure(&s.ended)
-	l.endedAt = now
+	if now.Sub(l.endedAt) > routingTime {
+		l.recent, l.forgot = nil, false
+	}
+	l.endedAt, l.recent = now, slices.DeleteFunc(l.recent, func(x endedSubscription) bool { return x.Sent == sent })
 	if !revoked {
 		e = (endedSubscription{sent, sub.QoS, sub.Requested, sub.ByHook, false})
 		if !s.MayHold(sub) {
+			if endedBytes(l.recent)+e.bytes() <= maxEndedBytes {
+				l.recent = append(l.recent, e)
+			} else {
+				l.forgot = true
+			}
 			return sub.ShareName != "" && s.NoteLeftGroup(now) // one may still be being routed
 		}
 	}
@@ -104,6 +123,19 @@ func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, rev
 // JustEnded reports whether a subscription has ended so recently that the router may still deliver a message for it.
 func (s *State) JustEnded(now time.Time) bool {
 	return s.ended != nil && now.Sub(s.ended.endedAt) <= routingTime
+}
+
+// NoteRouted precedes a message from the router while JustEnded. It reports the same as NoteStray.
+func (s *State) NoteRouted(now time.Time, it *mqtt.Queued) (changed bool) {
+	l := s.ended
+	for i := len(l.recent) - 1; i >= 0; i-- {
+		e := l.recent[i]
+		if _, active := s.Subscription(e.Sent); !active && delivers(e.subscription(), it) {
+			l.recent = slices.Delete(l.recent, i, i+1)
+			changed = s.addEnded(e) || changed
+		}
+	}
+	return l.forgot && !s.MaySubscribeTo(it.Message, it.Delivery.Share) && s.NoteStray(now, it) || changed
 }
 
 // NoteLate precedes retained messages for a subscription that has ended since it was permitted. It reports the same as NoteStray.
@@ -133,9 +165,9 @@ func (s *State) NoteStray(now time.Time, it *mqtt.Queued) (changed bool) {
 func (s *State) addEnded(e endedSubscription) (changed bool) {
 	l := s.ended
 	had := len(l.List)
-	full := !l.Overflow && l.bytes()+e.bytes() > maxEndedBytes
+	full := !l.Overflow && endedBytes(l.List)+e.bytes() > maxEndedBytes
 	l.List = slices.DeleteFunc(l.List, func(x endedSubscription) bool { return x.Sent == e.Sent || full && !s.MayHold(x.subscription()) })
-	if l.bytes()+e.bytes() > maxEndedBytes {
+	if endedBytes(l.List)+e.bytes() > maxEndedBytes {
 		first := !l.Overflow && !e.ByHook // what a hook has granted stands
 		l.Overflow = l.Overflow || first
 		return first || len(l.List) < had
@@ -183,6 +215,25 @@ func (s *State) ResetEndedGrants(incomplete bool) {
 	}
 	for i := 0; s.ended != nil && i < len(s.ended.List); i++ {
 		s.ended.List[i].ByHook = false
+	}
+	for i := 0; s.ended != nil && i < len(s.ended.recent); i++ {
+		s.ended.recent[i].ByHook = false
+	}
+}
+
+// ResetGrants forgets all that hooks have granted, before the session gets another user. b gets the subscriptions that change.
+func (s *State) ResetGrants(b *store.Batch) {
+	s.ResetEndedGrants(true)
+	granted := map[string]mqtt.Subscription{}
+	for sent, sub := range s.Subscriptions() {
+		if sub.ByHook {
+			sub.ByHook = false
+			granted[sent] = sub
+		}
+	}
+	for sent, sub := range granted {
+		s.Subscribed(sent, sub)
+		s.PutSubscription(b, sent, false)
 	}
 }
 

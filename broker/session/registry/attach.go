@@ -211,6 +211,9 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	n.Attachment.Joined(c)
 	c.setExpiry(n.Expiry, b)
 	c.setPayer(Payer(n.Info))
+	if !isNew && !ends && !n.Continues(c.st.Principal) { // now, because the connection may end before it is accepted
+		c.st.ResetGrants(b)
+	}
 	c.st.Principal, c.st.Owned, c.st.Started = n.Info.Principal, n.Owns, uint32(now.Unix())
 	c.st.Grants = n.Info.Grants()
 	r.releaseRoom(&n)

@@ -126,8 +126,8 @@ func (c *Client) deliverRouted(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 		return outcome{to: expected}
 	case c.replaced && c.stray(now, m, d):
 		return outcome{to: sessionReplaced}
-	case !c.dead && c.st.JustEnded(now) && !c.arriving() && !c.st.MaySubscribeTo(m, d.Share):
-		c.endedChanged(c.st.NoteStray(now, &mqtt.Queued{Message: m, Delivery: d}))
+	case !c.dead && c.st.JustEnded(now) && !c.arriving():
+		c.endedChanged(c.st.NoteRouted(now, &mqtt.Queued{Message: m, Delivery: d}))
 	}
 	return c.deliverLocked(now, m, d, admitted, b)
 }
@@ -137,7 +137,7 @@ func (c *Client) NoteLate(now time.Time, sub mqtt.Subscription) {
 	c.endedChanged(c.st.NoteLate(now, sub))
 }
 
-// endedChanged takes the result of session.State.NoteStray or NoteLate. Called with the lock held.
+// endedChanged takes the result of session.State.NoteStray, NoteRouted or NoteLate. Called with the lock held.
 func (c *Client) endedChanged(changed bool) {
 	if !changed {
 		return

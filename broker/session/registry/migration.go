@@ -448,7 +448,7 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 			v.r.Metrics.DeliveriesMade.Inc(1)
 			return
 		}
-		if !wanted && !d.Moved {
+		if (!wanted || d.Share == nil && len(ids) == 0 && !c.arriving()) && !d.Moved { // a shared subscription does not cover it
 			c.endedChanged(c.st.NoteStray(now, &mqtt.Queued{Message: m, Delivery: d}))
 		}
 		if late != nil {

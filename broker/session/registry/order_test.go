@@ -171,3 +171,28 @@ func TestMove_DuringCleanStart(t *testing.T) {
 		}
 	})
 }
+
+// TestAttach_OtherUser: the commit that gives a session to another user also ends what hooks have granted to the previous one. The
+// connection may end before it is accepted, and the next one would continue as that user.
+func TestAttach_OtherUser(t *testing.T) {
+	r, e := newTest()
+	defer r.Close()
+	c, conn, _ := attach(r, e, time.Hour, nil)
+	c.st.Subscribed("t", mqtt.Subscription{Filter: "t", ByHook: true})
+	r.Detach(time.Now(), c, conn, false)
+
+	var b store.Batch
+	bob := &hook.Client{Key: c.key, Username: "bob", Principal: mqtt.Identity{Source: "users", Name: "bob"}.Principal()}
+	_, _, flush := r.Attach(time.Now(), Connection{Attachment: &fakeConn{}, Info: bob, Expiry: time.Hour}, &b)
+	r.commit(&b, nil)
+	flush()
+	rec, err := r.Store.Session(c.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var restored session.State
+	restored.RestoreUser(rec)
+	if len(rec.Subscriptions) != 1 || rec.Subscriptions[0].ByHook || !restored.Restricted() {
+		t.Errorf("the store has %+v", rec)
+	}
+}

@@ -36,7 +36,7 @@ func (r *Registry) Reserve(n *Connection, b *store.Batch) (err error) {
 		return err
 	}
 	rec := c.st.Record()
-	if persistent && !n.CleanStart && c.st.Persistent() && !n.Replaces(c.st.Principal, c.st.Owned) { // it is resumed
+	if persistent && !n.CleanStart && c.st.Persistent() && n.Continues(c.st.Principal) { // it is resumed; Attach stores another user
 		u := c.st.User()
 		u.Principal, u.Owned, u.Grants = n.Info.Principal, n.Owns, n.Info.Grants().Encode()
 		rec.Username, rec.Expiry = u.Encode(), n.Expiry
