@@ -358,16 +358,16 @@ const (
 	fanoutShare   = 4
 )
 
-// maxClusterGroups is the number of share groups for such a message in a cluster, where each can need its own copy on a link.
-const maxClusterGroups = 1000
+// maxGroups is the number of share groups for such a message. Each can need its own copy, in a queue or on a link.
+const maxGroups = 1000
 
 var errFanout = fmt.Errorf("conn: the message has more receivers on this node than a tenant may have, one for each 4 kB of memory_limit "+
-	"and %d share groups in a cluster: use several topics or QoS 0, or raise memory_limit", maxClusterGroups)
+	"and %d share groups: use several topics or QoS 0, or raise memory_limit", maxGroups)
 
 // ExceedsFanout reports whether a QoS 1 or 2 message must be refused with errFanout.
 func (s *Server) ExceedsFanout(m *mqtt.Message, b *router.Batch) bool {
 	return s.Tenants.Of(m.Mountpoint) != nil &&
-		(s.TooWide(m.Mountpoint, s.Router.Fanout(m, b)) || s.Registry.Coordinator != nil && s.Router.Groups(m, b) > maxClusterGroups)
+		(s.TooWide(m.Mountpoint, s.Router.Fanout(m, b)) || s.Router.Groups(m, b) > maxGroups)
 }
 
 // TooWide is router.Router.TooWide.

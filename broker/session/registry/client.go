@@ -259,7 +259,7 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 		it.Ticket = b.Ticket()
 	}
 	if d.Share != nil && d.QoS > mqtt.AtMostOnce && (!c.online || c.st.LeftGroup() && !c.st.InGroup(*d.Share)) {
-		c.recheck(*d.Share, it.Number-1)
+		c.recheck(it.Number - 1)
 	}
 	if x := c.transit(); x != nil {
 		x.Queued(it)

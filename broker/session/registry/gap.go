@@ -115,7 +115,7 @@ func (v Migrations) FillGap(key mqtt.SessionKey, entries []store.Entry, rest *se
 				c.noteLeftGroups(time.Now(), groups)
 			}
 			if rest == nil {
-				c.resumePassOn()
+				c.resumePassOn(0)
 			}
 			filled = c
 			joined()

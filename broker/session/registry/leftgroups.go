@@ -23,10 +23,10 @@ type leftGroups struct {
 	polls  retry.Backoff
 }
 
-// resumePassOn starts a leftGroups if the session needs one. Called with the lock held.
-func (c *Client) resumePassOn() {
+// resumePassOn starts a leftGroups if the session needs one. It skips the backlog up to a message number. Called with the lock held.
+func (c *Client) resumePassOn(after uint64) {
 	if c.st.LeftGroup() {
-		(&leftGroups{client: c, st: c.st, groups: map[mqtt.Share]bool{}}).schedule()
+		(&leftGroups{client: c, st: c.st, groups: map[mqtt.Share]bool{}, after: after}).schedule()
 	}
 }
 

@@ -91,8 +91,10 @@ func (v Migrations) SetTransit(key mqtt.SessionKey, x Transit) {
 	v.r.with(key, func(c *Client) {
 		c.ensurePending().transit = x
 		if x == nil {
-			c.resumePassOn()
-			c.recheckGroups()
+			c.resumePassOn(0)
+			if c.waitsForGroups() {
+				c.recheck(0)
+			}
 		}
 		c.releasePending()
 		if c.away != nil {

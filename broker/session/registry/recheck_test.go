@@ -125,3 +125,22 @@ func TestFlush_Heirs(t *testing.T) {
 		}
 	}
 }
+
+// TestRecheck_ManyGroups: the memory for rechecks, which the ledger does not count, does not grow with a session's groups.
+func TestRecheck_ManyGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, e := newTest()
+		defer r.Close()
+		c, conn, _ := attach(r, e, time.Hour, nil)
+		r.Detach(time.Now(), c, conn, false)
+		var b store.Batch
+		for _, name := range []string{"g", "h", "i"} {
+			d := mqtt.Delivery{QoS: mqtt.AtLeastOnce, Share: &mqtt.Share{Name: name, Filter: "t"}}
+			c.Deliver(time.Now(), packet.Single(&mqtt.Message{Topic: "t", QoS: d.QoS}), d, mqtt.Offline, &b)
+		}
+		r.commit(&b, nil)
+		if n := len(r.passes.rechecks); n != 1 {
+			t.Errorf("%d rechecks", n)
+		}
+	})
+}

@@ -130,7 +130,7 @@ type shard struct {
 func New(d Deps) *Registry {
 	r := &Registry{Deps: d, seed: maphash.MakeSeed(), closed: make(chan struct{}),
 		passing: make(tenancy.Semaphore, commonPages), ending: make(tenancy.Semaphore, commonPages),
-		passes: passes{next: map[passKey]passRequest{}, full: map[groupKey]time.Time{}, rechecks: map[passKey]*recheck{}}}
+		passes: passes{next: map[passKey]passRequest{}, full: map[groupKey]time.Time{}, rechecks: map[*Client]*recheck{}}}
 	r.openPools()
 	r.fullQueues.added = make(chan struct{}, 1)
 	for i := range r.shard {

@@ -150,5 +150,5 @@ func (c *Client) restore(now time.Time, rec *store.Session, kept StoredQueue, li
 	c.setWill(rec.Will, nil)
 	c.away.willDue = rec.WillDue
 	c.reg.startTimer(c)
-	c.resumePassOn()
+	c.resumePassOn(0)
 }

@@ -131,7 +131,7 @@ type passes struct {
 	next map[passKey]passRequest
 	full map[groupKey]time.Time // when a pass has last found the members of a group without room
 
-	rechecks map[passKey]*recheck
+	rechecks map[*Client]*recheck
 }
 
 type groupKey struct {
@@ -215,7 +215,7 @@ func (c *Client) PassOn(share mqtt.Share, permanently bool) { c.passOnAfter(shar
 
 // passOnAfter is PassOn without the part of the backlog up to a message number.
 func (c *Client) passOnAfter(share mqtt.Share, permanently bool, after uint64) {
-	c.recheckUnsettled(share, permanently, after)
+	c.recheckUnsettled(permanently, after)
 	if _, ok := c.sharedBacklog(share, permanently); !ok && !c.keepsUnsent(share, permanently) {
 		return
 	}
@@ -242,7 +242,7 @@ func (x *pass) schedule() {
 	c.reg.Tenants.Of(c.key.Mountpoint).Later(x, func() {
 		for x.kind == noPass || !c.passOn(x) {
 			if x.kind != noPass { // a migration may have interrupted it
-				c.recheckUnsettled(x.key.share, x.kind == passPermanently, x.after)
+				c.recheckUnsettled(x.kind == passPermanently, x.after)
 			}
 			next := c.reg.passes.take(x.key)
 			*x = pass{key: x.key, kind: next.kind, after: next.after}
@@ -302,7 +302,7 @@ func (c *Client) passOn(x *pass) (more bool) {
 		connected, ready = r.takers(x)
 	}
 	if !connected && !permanently && r.hasConnected(c.key.Mountpoint, share) { // if that member is back at once, its route does not change
-		c.recheck(share, x.after)
+		c.recheck(x.after)
 	}
 	if resident && ready {
 		if c.giveUnsent(time.Now(), share) {
