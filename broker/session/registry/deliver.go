@@ -98,7 +98,8 @@ func (c *Client) moveWaiting() {
 	for n := 0; ; {
 		c.Lock()
 		list := c.pending.moving[n:]
-		if c.pending.moving = list; len(list) == 0 {
+		c.pending.moving = list
+		if len(list) == 0 {
 			c.pending.moving = nil
 			c.releasePending()
 		}
