@@ -143,6 +143,7 @@ func (c *Client) endedChanged(changed bool) {
 	if !changed {
 		return
 	}
+	c.Account()
 	c.StoreRecord()
 	if c.online {
 		c.conn.Recheck()

@@ -3,6 +3,7 @@ package registry
 import (
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -19,15 +20,20 @@ type leftGroups struct {
 	client *Client
 	st     *session.State
 	groups map[mqtt.Share]bool // of the messages so far
+	from   uint64              // the backlog up to this number is skipped
 	after  uint64              // number of the last message that was read
 	polls  retry.Backoff
+	done   atomic.Bool
 }
 
-// resumePassOn starts a leftGroups if the session needs one. It skips the backlog up to a message number. Called with the lock held.
-func (c *Client) resumePassOn(after uint64) {
-	if c.st.LeftGroup() {
-		(&leftGroups{client: c, st: c.st, groups: map[mqtt.Share]bool{}, after: after}).schedule()
+// resumePassOn starts and returns a leftGroups, or nil if the session needs none. Called with the lock held.
+func (c *Client) resumePassOn(from uint64) *leftGroups {
+	if !c.st.LeftGroup() {
+		return nil
 	}
+	x := &leftGroups{client: c, st: c.st, groups: map[mqtt.Share]bool{}, from: from, after: from}
+	x.schedule()
+	return x
 }
 
 func (x *leftGroups) schedule() { x.client.reg.Tenants.Of(x.client.key.Mountpoint).Later(x, x.step) }
@@ -54,6 +60,7 @@ func (x *leftGroups) step() {
 	c.Unlock()
 	switch {
 	case ended:
+		x.done.Store(true)
 		return
 	case waits:
 		time.AfterFunc(nextPoll(&x.polls), x.schedule)
@@ -83,6 +90,7 @@ func (x *leftGroups) step() {
 	r.commit(&b, nil)
 	flush()
 	for _, group := range left {
-		c.PassOn(group, true)
+		c.passOnAfter(group, true, x.from)
 	}
+	x.done.Store(true)
 }

@@ -18,6 +18,7 @@ type recheck struct {
 	client *Client
 	after  uint64 // see passRequest; math.MaxUint64 = nothing is due. Guarded by passes.mu.
 	delays retry.Backoff
+	scan   *leftGroups // of the last run; may be nil
 }
 
 // The delay of a recheck grows while rechecks follow each other. That paces messages which no connected member may receive.
@@ -44,12 +45,18 @@ func (c *Client) recheck(after uint64) {
 func (c *Client) recheckUnsettled(permanently bool, after uint64) {
 	c.Lock()
 	defer c.Unlock()
-	if c.dead || !permanently && c.conn != nil {
-		return
-	}
-	if c.migratingLocked() {
+	switch {
+	case c.dead || !permanently && c.conn != nil:
+	case c.migratingLocked():
 		c.recheck(after)
-	} else if first := c.st.FirstUncommitted(); first != math.MaxUint64 {
+	default:
+		c.recheckUncommitted()
+	}
+}
+
+// recheckUncommitted calls recheck for the messages whose commits have not completed. Called with the lock held.
+func (c *Client) recheckUncommitted() {
+	if first := c.st.FirstUncommitted(); first != math.MaxUint64 {
 		c.recheck(first - 1)
 	}
 }
@@ -77,6 +84,10 @@ func (x *recheck) take() (after uint64, due bool) {
 }
 
 func (x *recheck) run() {
+	if x.scan != nil && !x.scan.done.Load() {
+		x.schedule()
+		return
+	}
 	after, due := x.take()
 	if !due {
 		return
@@ -85,22 +96,20 @@ func (x *recheck) run() {
 	c := x.client
 	var groups []mqtt.Share
 	c.Lock()
-	left := false
 	switch {
 	case c.dead:
 	case c.migratingLocked():
 		c.recheck(after)
 	default:
-		left = c.st.LeftGroup()
-		c.resumePassOn(after)
+		if c.st.LeftGroup() {
+			c.recheckUncommitted()
+		}
+		x.scan = c.resumePassOn(after)
 		if c.waitsForGroups() {
 			groups = c.groups()
 		}
 	}
 	c.Unlock()
-	if left {
-		c.recheckUnsettled(true, after)
-	}
 	for _, share := range groups {
 		if c.reg.hasConnected(c.key.Mountpoint, share) { // otherwise Collect follows
 			c.passOnAfter(share, false, after)
