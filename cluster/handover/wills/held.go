@@ -181,6 +181,7 @@ func (w *Wills) next(now time.Time) *due {
 		age := min(now.Sub(pending.at), now.Sub(w.node.Started()))
 		waits := age < holdLeast || pending.behind && age < holdMost && (!w.members.Current() || w.awaitsCluster(pending)) ||
 			!w.canPublish() || pending.ticket.Held()
+		pending.admitted = !waits
 		return !waits || pending.released
 	})
 }
@@ -195,12 +196,12 @@ func (w *Wills) release(pending *due) {
 	flush := func() {}
 	pending.once.Do(func() {
 		w.table.Lock()
-		discard := w.superseded(pending) || w.outdated(pending)
+		discard, admitted := w.superseded(pending) || w.outdated(pending), pending.admitted
 		w.table.Unlock()
 		b := store.Batch{Sync: true}
 		b.DropRecord(pending.record)
 		if !discard && !w.fenced() {
-			flush = w.publish(time.Now(), pending, &b)
+			flush = w.publish(time.Now(), pending, admitted, &b)
 		}
 		removed := b.AddDependency()
 		b.Submit(w.node.Store, func(err error) {

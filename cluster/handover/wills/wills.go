@@ -70,6 +70,7 @@ type due struct {
 	ticket      *mqtt.Ticket // of the batch that writes the record
 	superseded  bool         // guarded by the table's lock
 	released    bool         // likewise
+	admitted    bool         // likewise; see publish
 	once        sync.Once
 }
 
@@ -113,7 +114,8 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 	pending.name = format.SessionName(pending.key)
 	w.table.Lock()
 	uncertain, superseded := w.assess(pending), w.superseded(pending)
-	hold := (uncertain || !w.canPublish()) && !superseded && !will.Volatile && !w.TakenOver(pending.name)
+	admitted := !uncertain && w.canPublish()
+	hold := !admitted && !superseded && !will.Volatile && !w.TakenOver(pending.name)
 	if hold {
 		pending.record, pending.ticket = registry.KeepWill(will, b), b.Ticket()
 		pending.memory = w.memory.Hold(ledger.Mountpoint(pending.key.Mountpoint))
@@ -126,7 +128,7 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 	if hold || discard {
 		return func() {}
 	}
-	return w.publish(now, pending, b)
+	return w.publish(now, pending, admitted, b)
 }
 
 // fenced reports whether the store has failed for the rest of this incarnation.
@@ -167,8 +169,9 @@ func (w *Wills) assess(pending *due) (uncertain bool) {
 	return uncertain || pending.behind
 }
 
-// publish adds the deliveries of a will to b, which deletes it.
-func (w *Wills) publish(now time.Time, pending *due, b *store.Batch) (flush func()) {
+// publish adds the deliveries of a will to b, which deletes it. admitted says that canPublish has let the will pass. Then b is not
+// refused, even if the disk has filled up since, or other wills have used up the reserve.
+func (w *Wills) publish(now time.Time, pending *due, admitted bool, b *store.Batch) (flush func()) {
 	will := *pending.will
 	will.Clock = uint64(pending.known)
 	if w.overwritten(pending) {
@@ -176,9 +179,10 @@ func (w *Wills) publish(now time.Time, pending *due, b *store.Batch) (flush func
 		m.Retain, will.Message = false, &m
 	}
 	defer w.countsOf(pending.key.Mountpoint).published.Add(1)
+	b.Admitted = b.Admitted || admitted
 	if w.node.Store.Refuses(true) == nil {
 		w.reserved.Store(0)
-	} else if w.reserved.Load() < diskReserve {
+	} else if admitted || w.reserved.Load() < diskReserve {
 		b.Admitted = true
 		defer func() { w.reserved.Add(int64(b.Size())) }()
 	}
