@@ -20,6 +20,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
+	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
@@ -502,4 +503,47 @@ func TestDoctorAddsUpMaxMemory(t *testing.T) {
 	expect(true)
 	says(t, b, "tenant set mountpoint=beta max_memory=100MB", "Done")
 	expect(false)
+}
+
+// TestShareGroupAboveTheQuota: a connected member gets the messages of another one, although the tenant stays above max_queued_bytes until
+// it has taken them.
+func TestShareGroupAboveTheQuota(t *testing.T) {
+	const count = 3 * session.LoadPage
+	for _, choice := range []string{"drop_new", "drop_oldest", "refuse"} {
+		for _, event := range []string{"offline", "ends", "disconnects", "unsubscribes"} {
+			t.Run(choice+"/"+event, func(t *testing.T) {
+				simulate(t, "queue_when_full="+choice, func(t *testing.T, b *brokertest.Broker) {
+					login := persistent("s")
+					login.ReceiveMaximum = 1
+					s, _ := b.Connect(login)
+					want := count - 1 // one is in flight
+					if s.Subscribe(mqtt.AtLeastOnce, "$share/g/a"); event == "offline" {
+						s.Close()
+						synctest.Wait()
+						want++
+					}
+					p, _ := b.Connect(clean("p"))
+					for i := range count {
+						p.Publish(numbered(i))
+					}
+					says(t, b, "tenant set mountpoint=acme max_queued_bytes=2000", "Done")
+					other, _ := b.Connect(clean("s2"))
+					other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+					switch event {
+					case "ends":
+						says(t, b, "session disconnect client-id=s --mountpoint=acme --cleanup", "")
+						want++
+					case "disconnects":
+						s.Close()
+					case "unsubscribes":
+						s.Send(&packet.Unsubscribe{PacketID: 9, Filters: []string{"$share/g/a"}})
+					}
+					if got := len(strings.Fields(drain(other))); got != want {
+						t.Errorf("got %d of %d messages", got, want)
+					}
+					expectNoCharges(t, b)
+				})
+			})
+		}
+	}
 }

@@ -18,7 +18,7 @@ type Queue interface {
 	// mountpoint get m, too. It does not keep m.
 	Full(m *mqtt.Message, d mqtt.Delivery, others int) mqtt.DropReason
 	// HasSpareRoom reports whether the queue is not Full and, if its client is connected, less than half full. The other half is for
-	// publishers, whose messages cannot wait.
+	// publishers, whose messages cannot wait. A connected client may exceed its tenant's quota by the overflow reserve.
 	HasSpareRoom(m *mqtt.Message, d mqtt.Delivery) bool
 	// HasMessages reports whether any message is queued or in flight.
 	HasMessages() bool

@@ -100,7 +100,18 @@ func (c *Client) HasSpareRoom(m *mqtt.Message, d mqtt.Delivery) bool {
 	if c.dead || c.forbids(m.Topic) { // it would not be queued
 		return true
 	}
-	return c.full(m.Size(), d, false) == mqtt.DropNone && (!c.online || c.belowHalf(m.Size()))
+	full := c.full(m.Size(), d, false)
+	if full == mqtt.DropTenantFull && c.online { // otherwise the messages that fill the quota could never leave
+		return c.reg.pools.overflow.CheckWithin(c.payer, int64(m.Size()), c.storeRoom()) == nil && c.belowHalf(m.Size())
+	}
+	return full == mqtt.DropNone && (!c.online || c.belowHalf(m.Size()))
+}
+
+// chargeSpareRoom charges pools.overflow for a message of so many bytes that HasSpareRoom has accepted above the tenant's quota.
+func (c *Client) chargeSpareRoom(size int, d mqtt.Delivery) {
+	if d.Share != nil && !c.dead && c.key.Mountpoint != "" && c.overQuota(size, &d, false) == mqtt.DropTenantFull {
+		c.setCharge(c.reg.pools.overflow, &c.messages.overflow, c.messages.overflow+int64(size))
+	}
 }
 
 // belowHalf reports whether a message of so many bytes would fit if the queue were twice as long. Called with the lock held.

@@ -15,7 +15,7 @@ type pools struct {
 	count    *ledger.Pool // the sessions of mountpoints other than the default one
 	sessions *ledger.Pool // persistent sessions, all subscriptions, wills, grants and QoS 2 packet identifiers
 	queues   *ledger.Pool // messages that are queued or in flight, except those of overflow
-	overflow *ledger.Pool // messages that were taken above a limit, see Client.admit
+	overflow *ledger.Pool // messages that were taken above a limit, see Client.admit and Client.HasSpareRoom
 	// These two count a part of the same messages again, and only while room is short.
 	short  *ledger.Pool // the first shortQueue messages of each stored session
 	pinned *ledger.Pool // memory that CountUsers has measured
