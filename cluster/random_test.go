@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -34,9 +35,9 @@ import (
 var firstSeed, seeds = flag.Int("first", 0, "first seed of TestRandomClients"), flag.Int("seeds", 0, "their number")
 
 // TestRandomClients: clients of two mountpoints, with the same few identifiers and topics, send random valid packets to random nodes. In
-// some runs links are severed, nodes are killed or restarted, or permissions are revoked. No message crosses the mountpoints or arrives
-// without permission, no acknowledged one is lost or stays with an offline member of its share group, no error is logged, and afterwards the
-// ledger is empty. A seed fixes the options, but not the order of goroutines.
+// some runs links are severed, nodes are killed, restart or leave, or permissions are revoked. No message crosses the mountpoints or arrives
+// without permission, out of order, or twice with QoS 2. No acknowledged one is lost or stays with an offline member of its share group, no
+// error is logged, and afterwards the ledger is empty. A seed fixes the options, but not the order of goroutines.
 //
 //	go test ./cluster -run RandomClients -args -seeds 500
 func TestRandomClients(t *testing.T) {
@@ -129,6 +130,7 @@ type crowd struct {
 	running    chan struct{} // is full while a node restarts, or a command runs
 	restarted  chan struct{} // is closed after the last restart; nil = there is none
 	end        time.Time
+	inbox      seriesReader
 
 	mu       sync.Mutex
 	promised map[string]bool // by topic and payload: a message of publish, whose publisher has its acknowledgement
@@ -137,16 +139,54 @@ type crowd struct {
 	revoked  time.Time       // from when no message on a/# may arrive; zero = they may
 }
 
+// seriesReader is the keeper's state for the messages of publishSeries. The goroutine that fills reader owns it.
+type seriesReader struct {
+	fifo       bool
+	reader     chan struct{}
+	unreleased map[uint16]bool // packet identifiers of QoS 2
+	last       map[string]int  // by series
+	seen       map[string]bool // by payload
+}
+
+// take returns what is wrong with the next packet, or "".
+func (x *seriesReader) take(p packet.Packet) (problem string) {
+	if release, is := p.(*packet.Pubrel); is {
+		delete(x.unreleased, release.PacketID)
+	}
+	m, is := p.(*packet.Publish)
+	if !is || !strings.HasPrefix(m.Topic, "o/") {
+		return ""
+	}
+	series, text, _ := strings.Cut(string(m.Payload), " ")
+	number, _ := strconv.Atoi(text)
+	switch seen := x.seen[string(m.Payload)]; {
+	case m.QoS == mqtt.ExactlyOnce && x.unreleased[m.PacketID]:
+		if !seen {
+			return "has the packet identifier of an unreleased one"
+		}
+	case seen && m.Topic == "o/2":
+		problem = "arrives twice"
+	case !seen && x.fifo && number < x.last[series]:
+		problem = fmt.Sprint("arrives after number ", x.last[series])
+	}
+	x.seen[string(m.Payload)], x.last[series] = true, max(number, x.last[series])
+	if m.QoS == mqtt.ExactlyOnce {
+		x.unreleased[m.PacketID] = true
+	}
+	return problem
+}
+
 func randomClients(t *testing.T, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	revocation := oneOf(r, "", "", "role deny", "role remove")
-	size, trail := []int{3, 1, 3, 3}[seed%4], &trails{events: map[string][]string{}}
+	size, trail := []int{3, 1, 3, 4}[seed%4], &trails{events: map[string][]string{}}
+	queueType := oneOf(r, "fifo", "fifo", "lifo")
 	o := clustertest.Options{Seed: seed, Latency: oneOf(r, 0, time.Millisecond, 10*time.Millisecond), DiskLatency: oneOf(r, 0, 5*time.Millisecond),
 		QueuePage: oneOf(r, 0, 1<<10), StormSize: oneOf(r, 0, 2),
 		Set: []string{"log.console.level=error", "allow_anonymous=off", "plugins.mount=on", "plugins.acl=off",
 			"plugins.all=" + map[bool]string{true: "on", false: "off"}[revocation == ""],
 			"plugins.trails=" + oneOf(r, "on", "off"), // a hook for drops makes the broker read backlogs that it would only count
-			"queue_type=" + oneOf(r, "fifo", "fifo", "lifo"),
+			"queue_type=" + queueType,
 			"shared_subscription_policy=" + oneOf(r, "prefer_local", "random", "prefer_online_before_local"),
 			"shared_subscription_strategy=" + oneOf(r, "round_robin", "round_robin", "hash_clientid", "hash_topic", "sticky"),
 			"overlapping_subscriptions=" + oneOf(r, "merge", "each"), "upgrade_outgoing_qos=" + oneOf(r, "off", "off", "on"),
@@ -188,37 +228,48 @@ func randomClients(t *testing.T, seed uint64) {
 	}
 	var restarted chan struct{}
 	running := make(chan struct{}, 1)
-	if size > 1 && r.IntN(3) > 0 {
+	if size > 1 && r.IntN(3) > 0 || size > 3 {
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
 		restarted = make(chan struct{})
 		go func() {
 			defer close(restarted)
-			restartNodes(t, x, own, running)
+			restartNodes(t, x, size, own, running)
 		}()
 	}
 	for _, mountpoint := range []string{"acme", "beta"} {
 		c := &crowd{t: t, nodes: x, size: size, mountpoint: mountpoint, limited: limit > 0, revocation: revocation, trails: trail,
-			running: running, restarted: restarted, promised: map[string]bool{}, received: map[string]bool{}}
+			running: running, restarted: restarted, promised: map[string]bool{}, received: map[string]bool{},
+			inbox: seriesReader{fifo: queueType == "fifo", reader: make(chan struct{}, 1), unreleased: map[uint16]bool{}, last: map[string]int{}, seen: map[string]bool{}}}
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
 		all.Go(func() { c.run(own) })
 	}
 	all.Wait()
 	scenario.Sleep(time.Minute)
 	scenario.ExpectAtRest(t, x, size)
-	for i := range size {
-		for _, pool := range x.Node(i + 1).Ledger.Pools() {
+	for _, n := range members(x, size) {
+		for _, pool := range n.Ledger.Pools() {
 			name := pool.Budget().Name
-			if n := pool.UsedIn("acme") + pool.UsedIn("beta"); n != 0 && !outlastsClients(name) {
-				t.Errorf("node %d: the pool %s still has %d\n%s", i+1, name, n, sessionsOf(x.Node(i+1)))
+			if used := pool.UsedIn("acme") + pool.UsedIn("beta"); used != 0 && !outlastsClients(name) {
+				t.Errorf("%s: the pool %s still has %d\n%s", n.Name, name, used, sessionsOf(n))
 			}
 		}
 	}
 }
 
+// members returns the nodes that have not left. None may restart meanwhile.
+func members(x *clustertest.Nodes, size int) (all []*clustertest.Node) {
+	for i := range size {
+		if n := x.Node(i + 1); n.Broker != nil {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
 // addRoles permits all that the clients do, except that guests have the revocation from the start.
 func addRoles(t *testing.T, n *clustertest.Node, revocation string) {
 	lines := []string{"role add", "role allow topic=a/# access=write", "role allow topic=a/# access=read"}
-	for topic := range strings.FieldsSeq("t job m r w $stream/r $stream/s $queue/q $queue/w") {
+	for topic := range strings.FieldsSeq("t job m r w o/# $stream/r $stream/s $queue/q $queue/w") {
 		lines = append(lines, "role allow topic="+topic)
 	}
 	for _, mountpoint := range []string{"acme", "beta"} {
@@ -242,13 +293,19 @@ func sessionsOf(n *clustertest.Node) (text string) {
 	return text
 }
 
-// restartNodes kills or stops nodes, one at a time, while the clients are active.
-func restartNodes(t *testing.T, x *clustertest.Nodes, r *rand.Rand, running chan struct{}) {
+// restartNodes kills or stops nodes, one at a time, while the clients are active. Of four nodes, one leaves.
+func restartNodes(t *testing.T, x *clustertest.Nodes, size int, r *rand.Rand, running chan struct{}) {
 	scenario.Sleep(time.Second) // the keepers subscribe
-	for range 1 + r.IntN(3) {
+	steps := 1 + r.IntN(3)
+	for i := range steps {
 		scenario.Sleep(time.Duration(r.IntN(1200)) * time.Millisecond)
+		all := members(x, size)
+		n, kill := oneOf(r, all...), r.IntN(4) > 0
+		if len(all) > 3 && r.IntN(steps-i) == 0 {
+			takeOut(t, n, running)
+			continue
+		}
 		running <- struct{}{}
-		n, kill := x.Node(1+r.IntN(3)), r.IntN(4) > 0
 		t.Logf("%s %s ends, kill=%t", time.Now().Format("04:05.000"), n.Name, kill)
 		if kill {
 			n.Kill()
@@ -259,6 +316,25 @@ func restartNodes(t *testing.T, x *clustertest.Nodes, r *rand.Rand, running chan
 		n.Start()
 		<-running
 	}
+}
+
+func takeOut(t *testing.T, n *clustertest.Node, running chan struct{}) {
+	for attempt := 1; ; attempt++ {
+		t.Logf("%s %s leaves", time.Now().Format("04:05.000"), n.Name)
+		err := n.Admin("cluster", "leave", "node="+n.Name, "--kill_sessions", "--timeout=20")
+		if err == nil {
+			break
+		} else if attempt == 10 {
+			t.Error(err)
+			return
+		}
+		t.Log(err)
+		scenario.Sleep(time.Second)
+	}
+	t.Logf("%s %s has left", time.Now().Format("04:05.000"), n.Name)
+	running <- struct{}{}
+	n.Shutdown()
+	<-running
 }
 
 // outlastsClients reports whether a pool may have charges when all sessions have ended.
@@ -275,7 +351,7 @@ func oneOf[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
 
 func (c *crowd) run(r *rand.Rand) {
 	keeper := c.insist(r, scenario.Persistent("keeper"), 1)
-	_ = keeper.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "t", QoS: 1}, {Filter: "$share/j/job", QoS: 1}}})
+	_ = keeper.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "t", QoS: 1}, {Filter: "$share/j/job", QoS: 1}, {Filter: "o/#", QoS: 2}}})
 	if c.mountpoint == "acme" {
 		_ = keeper.Send(&packet.Subscribe{PacketID: 2, Topics: []packet.TopicFilter{{Filter: "$stream/r", QoS: 1}, {Filter: "$queue/w", QoS: 1}}})
 	}
@@ -300,6 +376,7 @@ func (c *crowd) run(r *rand.Rand) {
 		repeat(c.misbehave)
 	}
 	repeat(c.publish)
+	repeat(c.publishSeries)
 	repeat(c.move)
 	if r.IntN(2) == 0 {
 		repeat(c.administer)
@@ -344,13 +421,13 @@ func (c *crowd) run(r *rand.Rand) {
 
 // expectPassedOn checks that no client has unsent messages for the keeper's share group.
 func (c *crowd) expectPassedOn() {
-	for i := range c.size {
-		c.nodes.Node(i + 1).Registry.Each(func(cl *registry.Client) bool {
+	for _, n := range members(c.nodes, c.size) {
+		n.Registry.Each(func(cl *registry.Client) bool {
 			_ = cl.Messages(c.t.Context(), func(m registry.QueuedMessage) bool {
 				waits := !m.Inflight && m.Message.Topic == "job" && cl.Key().Mountpoint == c.mountpoint
 				if waits {
-					c.report(nameOf("job", m.Message.Payload), fmt.Sprintf("waits for %s at node %d, connected=%t\n%s", cl.Key().ClientID, i+1,
-						c.nodes.Node(i+1).Router.HasConnected(c.mountpoint, mqtt.Share{Name: "j", Filter: "job"}), sessionsOf(c.nodes.Node(i+1))))
+					c.report(nameOf("job", m.Message.Payload), fmt.Sprintf("waits for %s at %s, connected=%t\n%s", cl.Key().ClientID, n.Name,
+						n.Router.HasConnected(c.mountpoint, mqtt.Share{Name: "j", Filter: "job"}), sessionsOf(n)))
 				}
 				return !waits
 			})
@@ -396,7 +473,12 @@ func (c *crowd) insist(r *rand.Rand, p packet.Connect, answered float64) *client
 }
 
 func (c *crowd) answer(conn *client.Conn, login *packet.Connect, r *rand.Rand, answered float64) {
-	for id := login.ClientID; ; {
+	id := login.ClientID
+	if id == "keeper" { // after its previous connection
+		c.inbox.reader <- struct{}{}
+		defer func() { <-c.inbox.reader }()
+	}
+	for {
 		p, err := conn.Receive()
 		if err != nil {
 			return
@@ -407,7 +489,12 @@ func (c *crowd) answer(conn *client.Conn, login *packet.Connect, r *rand.Rand, a
 		}
 		if is {
 			c.expectPermitted(id, strings.HasPrefix(login.Username, guest), m)
-			c.trails.add(m.Topic, m.Payload, "sent to", id, conn.RemoteAddr(), conn.Version)
+			c.trails.add(m.Topic, m.Payload, "sent to", id, conn.RemoteAddr(), conn.Version, "as", m.PacketID, "DUP", m.Dup)
+		}
+		if id == "keeper" {
+			if problem := c.inbox.take(p); problem != "" {
+				c.report(nameOf(m.Topic, m.Payload), problem)
+			}
 		}
 		if ack := client.Answer(p); ack != nil && r.Float64() < answered {
 			if is {
@@ -424,15 +511,61 @@ func (c *crowd) note(in map[string]bool, m *packet.Publish) {
 	in[nameOf(m.Topic, m.Payload)] = true
 }
 
-// publish sends some messages that must not be lost.
-func (c *crowd) publish(r *rand.Rand) {
+// publisher connects a client without a persistent session to a random node.
+func (c *crowd) publisher(r *rand.Rand, id string) (*client.Conn, error) {
 	socket, err := c.nodes.Node(1 + r.IntN(c.size)).TryDial()
+	if err != nil {
+		return nil, err
+	}
+	conn := client.New(socket, mqtt.V5)
+	if _, err = conn.Connect(&packet.Connect{Version: mqtt.V5, ClientID: id, CleanStart: true, Username: c.mountpoint, HasUsername: true}); err != nil {
+		conn.Close()
+	}
+	return conn, err
+}
+
+// publishSeries sends numbered messages of one QoS. It does not wait for each acknowledgement.
+func (c *crowd) publishSeries(r *rand.Rand) {
+	conn, err := c.publisher(r, "series")
 	if err != nil {
 		return
 	}
-	conn := client.New(socket, mqtt.V5)
 	defer conn.Close()
-	_, err = conn.Connect(&packet.Connect{Version: mqtt.V5, ClientID: "publisher", CleanStart: true, Username: c.mountpoint, HasUsername: true})
+	series, q, sent := fmt.Sprint(c.mountpoint, r.Uint32()), mqtt.QoS(1+r.IntN(2)), map[uint16]*packet.Publish{}
+	for i := range uint16(20) {
+		sent[i+1] = &packet.Publish{Topic: fmt.Sprint("o/", int(q)), QoS: q, PacketID: i + 1, Payload: fmt.Append(nil, series, " ", i)}
+		_ = conn.Send(sent[i+1])
+		scenario.Sleep(oneOf(r, 0, time.Millisecond, 10*time.Millisecond))
+	}
+	for range sent {
+		p, _ := conn.Receive()
+		var ack packet.Ack
+		switch p := p.(type) {
+		case *packet.Puback:
+			ack = p.Ack
+		case *packet.Pubrec:
+			ack = p.Ack
+		default:
+			return
+		}
+		if !ack.Code.IsError() {
+			c.promise(conn, sent[ack.PacketID])
+		}
+	}
+}
+
+func (c *crowd) promise(conn *client.Conn, m *packet.Publish) {
+	c.trails.add(m.Topic, m.Payload, "acknowledged by", conn.RemoteAddr())
+	c.note(c.promised, m)
+}
+
+// publish sends some messages that must not be lost.
+func (c *crowd) publish(r *rand.Rand) {
+	conn, err := c.publisher(r, "publisher")
+	if err != nil {
+		return
+	}
+	defer conn.Close()
 	topics := []string{"job", "job", "t", "m", "$delayed/1/t", "$delayed/1/job"}
 	if c.mountpoint == "acme" {
 		topics = append(topics, "r", "w")
@@ -443,8 +576,7 @@ func (c *crowd) publish(r *rand.Rand) {
 		m.Topic = strings.TrimPrefix(m.Topic, "$delayed/1/")
 		var p packet.Packet
 		if p, err = conn.Receive(); err == nil && p.Type() == packet.TypePuback && !p.(*packet.Puback).Code.IsError() {
-			c.trails.add(m.Topic, m.Payload, "acknowledged by", conn.RemoteAddr())
-			c.note(c.promised, m)
+			c.promise(conn, m)
 		}
 		scenario.Sleep(oneOf(r, 0, time.Millisecond))
 	}
@@ -454,14 +586,14 @@ func (c *crowd) publish(r *rand.Rand) {
 func (c *crowd) admin(r *rand.Rand, line string) string {
 	c.running <- struct{}{}
 	defer func() { <-c.running }()
-	return c.nodes.Node(1 + r.IntN(c.size)).Broker.Admin(line)
+	return oneOf(r, members(c.nodes, c.size)...).Broker.Admin(line)
 }
 
 // move gives the messages of the offline client source to the keeper.
 func (c *crowd) move(*rand.Rand) {
 	c.running <- struct{}{}
-	for i := range c.size { // it is at one of them
-		c.nodes.Node(i + 1).Broker.Admin("queue move --yes client-id=source to=keeper --mountpoint=" + c.mountpoint)
+	for _, n := range members(c.nodes, c.size) { // it is at one of them
+		n.Broker.Admin("queue move --yes client-id=source to=keeper --mountpoint=" + c.mountpoint)
 	}
 	<-c.running
 	scenario.Sleep(10 * time.Millisecond)
