@@ -117,7 +117,7 @@ func (p *plugin) credentialsIn(c *admin.Call) (credentials, error) {
 }
 
 // maxCost limits stored hashes to about 0.2 s of a processor. Each refusal of a login takes as long as the slowest
-// hash of its mountpoint, and holds up the logins of all others.
+// hash of its mountpoint.
 const maxCost = 400_000
 
 // maxMemory limits the memory of stored hashes, in KiB. Any client can have one computed on half of the processors.

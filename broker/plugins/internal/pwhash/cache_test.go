@@ -42,7 +42,7 @@ func TestChecker_Recent(t *testing.T) {
 			}
 		}
 		for _, done := range waiting {
-			c.queue.end("", "")
+			c.queue.end("", "", "")
 			<-done
 		}
 	})

@@ -32,6 +32,7 @@ const (
 	minSum             = 8  // bytes
 	bcryptSize         = 60 // bytes of its text
 	iterationsPerRound = 96 // of PBKDF2 that take as long as a round of bcrypt
+	ripemdCost         = 3  // of an iteration with RIPEMD-160, which has no assembly code
 	// strongCost is the cost from which a hash of EMQX is kept: that of bcrypt with its usual 2^10 rounds.
 	strongCost = iterationsPerRound << 10
 )
@@ -132,6 +133,9 @@ func ParseStored(s string) (h Hash, err error) {
 			return h, errEMQX
 		}
 		h.iterations = int32(n)
+		if e.MAC == "ripemd160" {
+			h.iterations = int32(min(ripemdCost*int64(n), maxIterations))
+		}
 	case "bcrypt":
 		if cost, err := bcrypt.Cost(salt); err != nil || cost != n {
 			return h, errEMQX

@@ -3,8 +3,12 @@ package pwhash
 import (
 	"fmt"
 	"runtime"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 )
 
 // TestTurns: if one user or network asks for many hashes, even under another user name, a client
@@ -39,7 +43,7 @@ func TestTurns(t *testing.T) {
 				place := 0
 				for i := range 300 {
 					user, network := rush(i)
-					hashQueue.end(user, network)
+					hashQueue.end("", user, network)
 					synctest.Wait()
 					if <-order == "alice" {
 						place = i + 1
@@ -50,7 +54,7 @@ func TestTurns(t *testing.T) {
 					t.Errorf("alice has turn %d", place)
 				}
 				for range 301 - most - place {
-					hashQueue.end("", "")
+					hashQueue.end("", "", "")
 				}
 				synctest.Wait()
 			})
@@ -83,40 +87,45 @@ func TestTurns_OneUser(t *testing.T) {
 				network = "a"
 				left--
 			}
-			hashQueue.end(user, network)
+			hashQueue.end("", user, network)
 			synctest.Wait()
 		}
 		if left > 0 {
 			t.Errorf("%d of 100 devices still wait after 300 turns", left)
 		}
 		for range 100 {
-			hashQueue.end("", "")
+			hashQueue.end("", "", "")
 		}
 		synctest.Wait()
 	})
 }
 
-// TestTurns_Mountpoints: the costly hashes of one mountpoint delay the cheap ones of another by one turn.
+// TestTurns_Mountpoints: the costly hashes of one mountpoint do not delay the cheap ones of another, and those of two by one turn.
 func TestTurns_Mountpoints(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const each = 20
-		q := hashQueue{busy: Concurrency()}
-		order := make(chan string)
-		for i := range 2 * each {
-			mountpoint, cost := "costly", int32(100)
-			if i >= each {
-				mountpoint, cost = "cheap", 1
+	for busy, limit := range map[int]time.Duration{1: 0, 2: 2 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			var q hashQueue
+			var all sync.WaitGroup
+			compute := func(mountpoint string, d time.Duration) {
+				q.begin(mountpoint, "", "", int32(d.Milliseconds()))
+				timetest.Sleep(d)
+				q.end(mountpoint, "", "")
 			}
-			go func() {
-				q.begin(mountpoint, fmt.Sprint(i), "", cost)
-				order <- mountpoint
-			}()
+			for i := range 20 * Concurrency() {
+				all.Go(func() { compute(fmt.Sprint("costly", i%busy), time.Minute) })
+			}
 			synctest.Wait()
-		}
-		for i := range 2 * each {
-			if q.end("", ""); <-order == "cheap" && i > each {
-				t.Errorf("a cheap hash has turn %d", i)
+			began := time.Now()
+			var cheap sync.WaitGroup
+			for range 20 {
+				cheap.Go(func() { compute("cheap", time.Millisecond) })
 			}
-		}
-	})
+			if cheap.Wait(); time.Since(began) > limit+time.Second {
+				t.Errorf("beside %d mountpoints, the cheap hashes take %v", busy, time.Since(began))
+			}
+			if all.Wait(); len(q.lines) > 0 {
+				t.Errorf("%d lines are left", len(q.lines))
+			}
+		})
+	}
 }
