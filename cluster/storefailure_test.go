@@ -1,7 +1,9 @@
 package cluster_test
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -162,4 +164,23 @@ func TestHandoff_CountsFailedCommit(t *testing.T) {
 		}
 		x.Sever(1, 2)
 	})
+}
+
+// TestLowDisk_QueueMove: the messages that the store cannot move stay in their session.
+func TestLowDisk_QueueMove(t *testing.T) {
+	for node := 1; node <= 2; node++ {
+		scenario.ThreeNodes(t, fmt.Sprint("to node ", node), clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+			offlineMember(x, 1, "c")
+			scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(3)...)
+			target, _ := x.Node(node).Connect(scenario.Persistent("target"))
+			target.Close()
+			scenario.Converge(x)
+			x.Node(1).LowDisk(true)
+			if got := x.Node(1).Broker.Admin("queue move client-id=c to=target --yes"); !strings.Contains(got, "min_free_disk") {
+				t.Error(got)
+			}
+			x.Node(1).LowDisk(false)
+			expectInAnyOrder(t, scenario.Reconnect(t, x.Node(1), scenario.Persistent("c")), 3)
+		})
+	}
 }

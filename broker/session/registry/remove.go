@@ -148,7 +148,10 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 		if local, is := to.(*Client); is && local.migrating() {
 			return ErrMigrating
 		}
-		var b store.Batch
+		if err := c.reg.Store.Refuses(true); err != nil {
+			return err
+		}
+		b := store.Batch{Admitted: true}
 		c.Lock()
 		items, err := c.take(page, &b)
 		c.Unlock()
