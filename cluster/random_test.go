@@ -56,7 +56,7 @@ func (t failOnError) Log(line ...any) {
 	}
 }
 
-var expectedError = regexp.MustCompile(`alarm=node_down|the node was killed|use of closed network connection`)
+var expectedError = regexp.MustCompile(`alarm=node_down|min_free_disk|the node was killed|use of closed network connection`)
 
 // trails records what happens to each message, for the report of a loss.
 type trails struct {
@@ -207,7 +207,7 @@ func randomClients(t *testing.T, seed uint64) {
 		"queue_when_full="+oneOf(r, "drop_new", "drop_oldest", "refuse"))
 	t.Logf("%d nodes, quota %s, revocation %q, %+v", size, quota, revocation, o)
 	x := clustertest.Open(failOnError{t}, size, o)
-	if got := x.Node(1).Broker.Admin("tenant add mountpoint=acme max_queued_bytes=" + quota); !strings.HasPrefix(got, "Done") {
+	if got := x.Node(1).Broker.Admin("tenant add mountpoint=acme max_queued_bytes=" + quota + oneOf(r, "", "", " max_message_rate=300")); !strings.HasPrefix(got, "Done") {
 		t.Fatal(got)
 	}
 	if revocation != "" {
@@ -218,13 +218,7 @@ func randomClients(t *testing.T, seed uint64) {
 	var all sync.WaitGroup
 	if size > 1 && r.IntN(2) == 0 {
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
-		all.Go(func() {
-			for range 8 {
-				scenario.Sleep(time.Duration(own.IntN(1000)) * time.Millisecond)
-				a := own.IntN(3)
-				x.Sever(1+a, 1+(a+1)%3)
-			}
-		})
+		all.Go(func() { breakLinks(t, x, size, own) })
 	}
 	var restarted chan struct{}
 	running := make(chan struct{}, 1)
@@ -246,6 +240,9 @@ func randomClients(t *testing.T, seed uint64) {
 	all.Wait()
 	scenario.Sleep(time.Minute)
 	scenario.ExpectAtRest(t, x, size)
+	if retained := scenario.Retained(members(x, size)...); len(slices.Compact(retained)) > 1 {
+		t.Errorf("the retained messages differ: %.200q", retained)
+	}
 	for _, n := range members(x, size) {
 		for _, pool := range n.Ledger.Pools() {
 			name := pool.Budget().Name
@@ -293,6 +290,28 @@ func sessionsOf(n *clustertest.Node) (text string) {
 	return text
 }
 
+// breakLinks severs, cuts or slows links while the clients are active.
+func breakLinks(t *testing.T, x *clustertest.Nodes, size int, r *rand.Rand) {
+	scenario.Sleep(time.Second) // the keepers subscribe
+	for end := time.Now().Add(4 * time.Second); time.Now().Before(end); x.Heal() {
+		scenario.Sleep(time.Duration(r.IntN(700)) * time.Millisecond)
+		nodes, fault := r.Perm(size), oneOf(r, "sever", "sever", "sever", "cut", "cut", "slow")
+		a, b, lasts := 1+nodes[0], 1+nodes[1], oneOf(r, 50*time.Millisecond, 700*time.Millisecond, 700*time.Millisecond, 7*time.Second)
+		t.Logf("%s %s %d and %d for %v", time.Now().Format("04:05.000"), fault, a, b, lasts)
+		switch fault {
+		case "sever":
+			x.Sever(a, b)
+			continue
+		case "cut":
+			x.Cut(a, b)
+			x.Cut(b, a)
+		case "slow":
+			x.Slow(100 * time.Millisecond)
+		}
+		scenario.Sleep(lasts)
+	}
+}
+
 // restartNodes kills or stops nodes, one at a time, while the clients are active. Of four nodes, one leaves.
 func restartNodes(t *testing.T, x *clustertest.Nodes, size int, r *rand.Rand, running chan struct{}) {
 	scenario.Sleep(time.Second) // the keepers subscribe
@@ -303,6 +322,13 @@ func restartNodes(t *testing.T, x *clustertest.Nodes, size int, r *rand.Rand, ru
 		n, kill := oneOf(r, all...), r.IntN(4) > 0
 		if len(all) > 3 && r.IntN(steps-i) == 0 {
 			takeOut(t, n, running)
+			continue
+		}
+		if r.IntN(5) == 0 {
+			t.Logf("%s %s has a low disk", time.Now().Format("04:05.000"), n.Name)
+			n.LowDisk(true)
+			scenario.Sleep(oneOf(r, 50*time.Millisecond, time.Second))
+			n.LowDisk(false)
 			continue
 		}
 		running <- struct{}{}

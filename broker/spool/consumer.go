@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -41,7 +42,7 @@ type Consumer struct {
 	committing sync.Mutex // held during Commit
 
 	// mu is held while Lease reads, so that an entry that is being removed is either absent or still in settled.
-	mu      sync.Mutex
+	mu      tenancy.Semaphore
 	cursor  uint64       // Lease continues after this number
 	settled []settlement // by number
 	failing bool         // the last Commit has failed
@@ -56,7 +57,7 @@ type settlement struct {
 
 // NewConsumer returns a consumer that begins with the oldest entry.
 func (s *Spool) NewConsumer(config ConsumerConfig) *Consumer {
-	return &Consumer{spool: s, config: config}
+	return &Consumer{spool: s, config: config, mu: make(tenancy.Semaphore, 1)}
 }
 
 // Spool returns the spool of the consumer.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -111,8 +112,9 @@ type queue struct {
 
 	lastError admin.LastError // see Consumer.Fail
 
-	// removing is held from the choice of entries to remove until the result of the commit.
-	removing sync.Mutex
+	// removing is held from the choice of entries to remove until the result of the commit. It is no sync.Mutex, because a wait for
+	// one stops simulated time.
+	removing tenancy.Semaphore
 
 	mu      sync.Mutex   // guards the fields below, and those of Spool and Schedule
 	stored  bool         // a batch has stored the session since the start
@@ -129,7 +131,7 @@ func (q *queue) init(set *Set, name string, kind byte, pool string) {
 		l = new(ledger.Ledger)
 	}
 	q.pool = l.Pool(ledger.Budget{Name: pool, Resource: ledger.Disk, Limit: q.limit.Load})
-	q.set, q.name, q.kind = set, name, kind
+	q.set, q.name, q.kind, q.removing = set, name, kind, make(tenancy.Semaphore, 1)
 	q.key = mqtt.SessionKey{Mountpoint: store.InternalMountpoint, ClientID: store.SpoolPrefix + name}
 }
 

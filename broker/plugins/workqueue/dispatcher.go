@@ -13,6 +13,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/spool"
 )
 
@@ -56,9 +57,9 @@ type dispatcher struct {
 	// inProgress is the number of leased jobs. Metrics read it without waiting for the disk.
 	inProgress atomic.Int64
 
-	mu       sync.Mutex      // held while the spool is read
-	spool    *spool.Spool    // nil while run does not run
-	consumer *spool.Consumer // set by the first call of run
+	mu       tenancy.Semaphore // held while the spool is read, which may wait for a commit
+	spool    *spool.Spool      // nil while run does not run
+	consumer *spool.Consumer   // set by the first call of run
 	version  uint64
 	changed  chan struct{} // closed when version changes; nil if no call waits
 	removed  uint64        // no job is at or below this number
@@ -77,7 +78,7 @@ type dispatcher struct {
 }
 
 func newDispatcher(q *queue, n *broker.Node) *dispatcher {
-	return &dispatcher{queue: q, node: n.Name(), wake: make(chan struct{}, 1), version: rand.Uint64()>>1 + 1,
+	return &dispatcher{queue: q, node: n.Name(), mu: make(tenancy.Semaphore, 1), wake: make(chan struct{}, 1), version: rand.Uint64()>>1 + 1,
 		jobs: map[uint64]*job{}, pools: map[uint64]time.Time{}, memory: n.MemoryPool("workqueue_leases", 8)}
 }
 
