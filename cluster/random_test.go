@@ -48,10 +48,14 @@ func TestRandomClients(t *testing.T) {
 }
 
 // failOnError fails the test for each error that a broker logs, except about the faults that the test causes. It discards other lines.
-type failOnError struct{ testing.TB }
+type failOnError struct {
+	testing.TB
+	upgrades bool // a low disk can refuse a message of QoS 0 that a queue has counted with QoS 1
+}
 
 func (t failOnError) Log(line ...any) {
-	if text := fmt.Sprint(line...); strings.Contains(text, "level=ERROR") && !expectedError.MatchString(text) {
+	text := fmt.Sprint(line...)
+	if strings.Contains(text, "level=ERROR") && !expectedError.MatchString(text) && !(t.upgrades && strings.Contains(text, "counted in the queue")) {
 		t.Error(text)
 	}
 }
@@ -206,7 +210,7 @@ func randomClients(t *testing.T, seed uint64) {
 	o.Set = append(o.Set, fmt.Sprint("max_offline_messages=", limit), fmt.Sprint("max_online_messages=", limit),
 		"queue_when_full="+oneOf(r, "drop_new", "drop_oldest", "refuse"))
 	t.Logf("%d nodes, quota %s, revocation %q, %+v", size, quota, revocation, o)
-	x := clustertest.Open(failOnError{t}, size, o)
+	x := clustertest.Open(failOnError{t, slices.Contains(o.Set, "upgrade_outgoing_qos=on")}, size, o)
 	if got := x.Node(1).Broker.Admin("tenant add mountpoint=acme max_queued_bytes=" + quota + oneOf(r, "", "", " max_message_rate=300")); !strings.HasPrefix(got, "Done") {
 		t.Fatal(got)
 	}

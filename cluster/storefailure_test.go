@@ -184,3 +184,22 @@ func TestLowDisk_QueueMove(t *testing.T) {
 		})
 	}
 }
+
+// TestLowDisk_AcknowledgementBesideRefusal: a PUBACK counts although the SUBSCRIBE in the same read is refused.
+func TestLowDisk_AcknowledgementBesideRefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 1)
+		c, _ := x.Node(1).Connect(scenario.Persistent("c"))
+		c.Subscribe(mqtt.AtLeastOnce, "a")
+		scenario.PublishEach(t, scenario.Publisher(x, 1), "once")
+		m := brokertest.Next[*packet.Publish](c)
+		x.Node(1).LowDisk(true)
+		c.Send(&packet.Puback{Ack: packet.Ack{PacketID: m.PacketID}}, &packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "b"}}})
+		if ack := brokertest.Next[*packet.Suback](c); !ack.Codes[0].IsError() {
+			t.Fatal("the subscription is not refused")
+		}
+		x.Node(1).Shutdown()
+		x.Node(1).Start()
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(1)))
+	})
+}

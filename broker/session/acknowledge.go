@@ -54,7 +54,7 @@ func (m *Machine) complete(f *inflight, code mqtt.ReasonCode, b *store.Batch) {
 		m.accepted(f)
 	}
 	if m.st.stored || f.item.Delivery.Share != nil {
-		m.st.Complete(f.item, b)
+		m.st.complete(f.item, true, b)
 		f.countRead(b)
 	}
 	m.remove(f)

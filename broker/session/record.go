@@ -61,15 +61,18 @@ func (s *State) Recorded() bool { return s.stored }
 func (s *State) Kept() bool { return s.kept }
 
 // Complete adds the removal of a stored message to b.
-func (s *State) Complete(it mqtt.Queued, b *store.Batch) {
+func (s *State) Complete(it mqtt.Queued, b *store.Batch) { s.complete(it, false, b) }
+
+// complete is Complete. With lazy, the message is removed even if the rest of b is refused.
+func (s *State) complete(it mqtt.Queued, lazy bool, b *store.Batch) {
 	if it.Delivery.QoS == mqtt.AtMostOnce {
 		return
 	}
 	if s.stored {
-		b.Add(store.Op{Kind: store.Complete, Key: *s.Key, Entry: store.Entry{Queued: it}})
+		b.Add(store.Op{Kind: store.Complete, Lazy: lazy, Key: *s.Key, Entry: store.Entry{Queued: it}})
 	}
 	if it.Delivery.Share != nil && s.GroupQueue() != nil {
-		b.Add(store.Op{Kind: store.Complete, Key: *s.GroupQueue(), Entry: store.Entry{Queued: it}})
+		b.Add(store.Op{Kind: store.Complete, Lazy: lazy, Key: *s.GroupQueue(), Entry: store.Entry{Queued: it}})
 	}
 }
 

@@ -25,7 +25,9 @@ func TestChecker_Recent(t *testing.T) {
 		if !<-login(&kim, "secret") {
 			t.Fatal("the right password is refused")
 		}
-		c.queue.busy += 1000 // all others wait
+		for range Concurrency() - 1 { // all others wait
+			c.queue.begin("", "", "", 1)
+		}
 		var waiting []<-chan bool
 		for i, x := range []struct {
 			hash     *Hash
@@ -41,8 +43,8 @@ func TestChecker_Recent(t *testing.T) {
 				t.Errorf("login %d waits: %t", i, waits)
 			}
 		}
+		c.queue.end("", "", "")
 		for _, done := range waiting {
-			c.queue.end("", "", "")
 			<-done
 		}
 	})
