@@ -203,12 +203,11 @@ func randomClients(t *testing.T, seed uint64) {
 	if size > 1 && r.IntN(2) == 0 {
 		o.Failover, o.FailoverAfter = 3*scenario.FailoverAfter, scenario.FailoverAfter
 	}
-	limit, quota := -1, "unlimited"
+	limit, quota, whenFull := -1, "unlimited", oneOf(r, "drop_new", "drop_oldest", "refuse", "refuse")
 	if r.IntN(3) == 0 {
 		limit, quota = 5, oneOf(r, "unlimited", "20kB")
 	}
-	o.Set = append(o.Set, fmt.Sprint("max_offline_messages=", limit), fmt.Sprint("max_online_messages=", limit),
-		"queue_when_full="+oneOf(r, "drop_new", "drop_oldest", "refuse"))
+	o.Set = append(o.Set, fmt.Sprint("max_offline_messages=", limit), fmt.Sprint("max_online_messages=", limit), "queue_when_full="+whenFull)
 	t.Logf("%d nodes, quota %s, revocation %q, %+v", size, quota, revocation, o)
 	x := clustertest.Open(failOnError{t, slices.Contains(o.Set, "upgrade_outgoing_qos=on")}, size, o)
 	if got := x.Node(1).Broker.Admin("tenant add mountpoint=acme max_queued_bytes=" + quota + oneOf(r, "", "", " max_message_rate=300")); !strings.HasPrefix(got, "Done") {
@@ -235,7 +234,7 @@ func randomClients(t *testing.T, seed uint64) {
 		}()
 	}
 	for _, mountpoint := range []string{"acme", "beta"} {
-		c := &crowd{t: t, nodes: x, size: size, mountpoint: mountpoint, limited: limit > 0, revocation: revocation, trails: trail,
+		c := &crowd{t: t, nodes: x, size: size, mountpoint: mountpoint, limited: limit > 0 && whenFull != "refuse", revocation: revocation, trails: trail,
 			running: running, restarted: restarted, promised: map[string]bool{}, received: map[string]bool{},
 			inbox: seriesReader{fifo: queueType == "fifo", reader: make(chan struct{}, 1), unreleased: map[uint16]bool{}, last: map[string]int{}, seen: map[string]bool{}}}
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
@@ -434,8 +433,10 @@ func (c *crowd) run(r *rand.Rand) {
 		// It is persistent, because one that ends with its connection does not end a session of which its node is unaware.
 		c.insist(r, packet.Connect{ClientID: fmt.Sprint("c", i), CleanStart: true, SessionExpiry: 1, HasSessionExpiry: true}, 1).Close()
 	}
-	scenario.Sleep(30 * time.Second)
-	c.move(r)
+	for range 30 { // each may fill the keeper's queue
+		scenario.Sleep(time.Second)
+		c.move(r)
+	}
 	scenario.Sleep(30 * time.Second)
 	c.mu.Lock()
 	for m := range c.promised {

@@ -547,3 +547,24 @@ func TestShareGroupAboveTheQuota(t *testing.T) {
 		}
 	}
 }
+
+// TestRefuse_LIFO: messages of QoS 0 do not displace acknowledged ones.
+func TestRefuse_LIFO(t *testing.T) {
+	simulate(t, "queue_when_full=refuse", func(t *testing.T, b *brokertest.Broker) {
+		b.Set("queue_type=lifo", "max_online_messages=3")
+		login := persistent("s")
+		login.ReceiveMaximum = 1
+		s, _ := b.Connect(login)
+		s.Subscribe(mqtt.AtLeastOnce, "a")
+		p, _ := b.Connect(clean("p"))
+		for i := range 4 {
+			p.Publish(numbered(i))
+			synctest.Wait()
+		}
+		p.Send(&packet.Publish{Topic: "a", Payload: []byte("9")})
+		synctest.Wait()
+		if got := strings.ReplaceAll(drain(s), " 9", ""); got != "0 3 2 1" {
+			t.Errorf("got %q", got)
+		}
+	})
+}

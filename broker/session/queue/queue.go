@@ -81,14 +81,14 @@ func (q *Queue) AtMostOnce() int {
 
 // Push appends a message. If the queue is full, it returns a dropped message and ok = false: with LIFO the
 // oldest one, which makes room, and otherwise the new one. A message larger than Limits.Bytes is always
-// dropped.
+// dropped, and one of QoS 0 never displaces one of a higher QoS.
 func (q *Queue) Push(it mqtt.Queued, l Limits) (dropped mqtt.Queued, ok bool) {
 	size := it.Message.Size()
 	if l.Fits(q.count, q.bytes, size) {
 		q.append(it, size)
 		return mqtt.Queued{}, true
 	}
-	if !q.evictsOldest(size, l) {
+	if !q.evictsOldest(size, l) || it.Delivery.QoS == mqtt.AtMostOnce && q.ring[q.head].Delivery.QoS > mqtt.AtMostOnce {
 		return it, false
 	}
 	dropped = q.popFront()
