@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -112,6 +113,30 @@ func (permitAll) AuthOnPublish(context.Context, *hook.Publish) (hook.Verdict, *h
 	return hook.Accept, nil
 }
 
+// slowHooks is a plugin whose hooks take some time, and decide nothing.
+type slowHooks struct{ broker.Plugin }
+
+func (x slowHooks) Hooks() hook.Plugin {
+	return hook.Plugin{Hooks: x, Blocks: func(string) bool { return true }}
+}
+
+func (slowHooks) pause() hook.Verdict {
+	scenario.Sleep(time.Duration(rand.IntN(3)) * time.Millisecond)
+	return hook.Verdict{Decision: hook.Next}
+}
+
+func (x slowHooks) AuthOnSubscribe(context.Context, *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
+	return x.pause(), nil
+}
+
+func (x slowHooks) AuthOnPublish(context.Context, *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+	return x.pause(), nil
+}
+
+func (x slowHooks) OnDeliver(context.Context, *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
+	return x.pause(), nil
+}
+
 const randomIDs = 6
 
 // guest is the role of clients that take over the sessions of others, and may never read a/#.
@@ -194,20 +219,26 @@ func randomClients(t *testing.T, seed uint64) {
 			"shared_subscription_policy=" + oneOf(r, "prefer_local", "random", "prefer_online_before_local"),
 			"shared_subscription_strategy=" + oneOf(r, "round_robin", "round_robin", "hash_clientid", "hash_topic", "sticky"),
 			"overlapping_subscriptions=" + oneOf(r, "merge", "each"), "upgrade_outgoing_qos=" + oneOf(r, "off", "off", "on"),
+			"plugins.slow=" + oneOf(r, "off", "off", "on"), "max_inflight_messages=" + oneOf(r, "1000", "2"), "retry_interval=" + oneOf(r, "0", "1"),
+			"max_output_bytes=" + oneOf(r, "1MB", "1024"), "output_when_full=" + oneOf(r, "drop", "queue"),
+			"override_max_online_messages=" + oneOf(r, "on", "off"), "max_delivery_rate=" + oneOf(r, "0", "0", "0", "300"),
 			"session_owner=any", "stream.r.topic=r", "stream.r.mountpoint=acme", "queue.w.topic=w", "queue.w.mountpoint=acme", "queue.w.max_attempts=1000",
 			"stream.s.topic=a/stream", "stream.s.mountpoint=acme", "queue.q.topic=a/queue", "queue.q.mountpoint=acme"},
 		Plugins: func() []broker.Plugin {
-			return []broker.Plugin{brokertest.Hooks("mount", mountByUser{}), brokertest.Hooks("all", permitAll{}), brokertest.Hooks("trails", trail),
+			return []broker.Plugin{slowHooks{brokertest.Hooks("slow", nil)},
+				brokertest.Hooks("mount", mountByUser{}), brokertest.Hooks("all", permitAll{}), brokertest.Hooks("trails", trail),
 				users.Plugin(), tenant.Plugin(), stream.Plugin(), workqueue.Plugin(), delayed.Plugin()}
 		}}
 	if size > 1 && r.IntN(2) == 0 {
 		o.Failover, o.FailoverAfter = 3*scenario.FailoverAfter, scenario.FailoverAfter
 	}
-	limit, quota, whenFull := -1, "unlimited", oneOf(r, "drop_new", "drop_oldest", "refuse", "refuse")
-	if r.IntN(3) == 0 {
-		limit, quota = 5, oneOf(r, "unlimited", "20kB")
+	limited, quota, whenFull := r.IntN(3) == 0, "unlimited", oneOf(r, "drop_new", "drop_oldest", "refuse", "refuse")
+	if limited {
+		quota = oneOf(r, "unlimited", "20kB")
+		o.Set = append(o.Set, "max_offline_messages="+oneOf(r, "5", "5", "-1"), "max_online_messages="+oneOf(r, "5", "5", "-1"),
+			"max_queue_bytes="+oneOf(r, "auto", "8kB"))
 	}
-	o.Set = append(o.Set, fmt.Sprint("max_offline_messages=", limit), fmt.Sprint("max_online_messages=", limit), "queue_when_full="+whenFull)
+	o.Set = append(o.Set, "queue_when_full="+whenFull)
 	t.Logf("%d nodes, quota %s, revocation %q, %+v", size, quota, revocation, o)
 	x := clustertest.Open(failOnError{t, slices.Contains(o.Set, "upgrade_outgoing_qos=on")}, size, o)
 	if got := x.Node(1).Broker.Admin("tenant add mountpoint=acme max_queued_bytes=" + quota + oneOf(r, "", "", " max_message_rate=300")); !strings.HasPrefix(got, "Done") {
@@ -234,7 +265,7 @@ func randomClients(t *testing.T, seed uint64) {
 		}()
 	}
 	for _, mountpoint := range []string{"acme", "beta"} {
-		c := &crowd{t: t, nodes: x, size: size, mountpoint: mountpoint, limited: limit > 0 && whenFull != "refuse", revocation: revocation, trails: trail,
+		c := &crowd{t: t, nodes: x, size: size, mountpoint: mountpoint, limited: limited && whenFull != "refuse", revocation: revocation, trails: trail,
 			running: running, restarted: restarted, promised: map[string]bool{}, received: map[string]bool{},
 			inbox: seriesReader{fifo: queueType == "fifo", reader: make(chan struct{}, 1), unreleased: map[uint16]bool{}, last: map[string]int{}, seen: map[string]bool{}}}
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
@@ -379,7 +410,10 @@ func outlastsClients(pool string) bool {
 func oneOf[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
 
 func (c *crowd) run(r *rand.Rand) {
-	keeper := c.insist(r, scenario.Persistent("keeper"), 1)
+	login := scenario.Persistent("keeper")
+	login.Version, login.ReceiveMaximum = oneOf(r, mqtt.V5, mqtt.V5, mqtt.V311), oneOf[uint16](r, 0, 3)
+	keeper := c.insist(r, login, 1)
+	_ = keeper.Send(&packet.Subscribe{PacketID: 3, Topics: []packet.TopicFilter{{Filter: oneOf(r, "a", "a/#"), QoS: mqtt.QoS(r.IntN(3))}}})
 	_ = keeper.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "t", QoS: 1}, {Filter: "$share/j/job", QoS: 1}, {Filter: "o/#", QoS: 2}}})
 	if c.mountpoint == "acme" {
 		_ = keeper.Send(&packet.Subscribe{PacketID: 2, Topics: []packet.TopicFilter{{Filter: "$stream/r", QoS: 1}, {Filter: "$queue/w", QoS: 1}}})
@@ -416,14 +450,14 @@ func (c *crowd) run(r *rand.Rand) {
 	repeat(func(r *rand.Rand) {
 		keeper.Close()
 		scenario.Sleep(oneOf(r, 0, 200*time.Millisecond))
-		keeper = c.insist(r, scenario.Persistent("keeper"), 1)
+		keeper = c.insist(r, login, 1)
 		scenario.Sleep(oneOf(r, time.Millisecond, 100*time.Millisecond))
 	})
 	all.Wait()
 
 	if c.restarted != nil {
 		<-c.restarted
-		c.insist(r, scenario.Persistent("keeper"), 1)
+		c.insist(r, login, 1)
 	}
 	if r.IntN(2) == 0 { // otherwise sessions end while their messages are being passed on
 		scenario.Sleep(time.Minute)
@@ -475,7 +509,7 @@ func (c *crowd) report(name, problem string) {
 
 // connect connects to a random node, and returns nil if that fails. The client then answers so great a part of the packets.
 func (c *crowd) connect(r *rand.Rand, p packet.Connect, answered float64) *client.Conn {
-	p.Version, p.Username, p.HasUsername = mqtt.V5, p.Username+c.mountpoint, true
+	p.Version, p.Username, p.HasUsername = cmp.Or(p.Version, mqtt.V5), p.Username+c.mountpoint, true
 	if answered < 1 && r.IntN(3) == 0 {
 		p.Version = mqtt.V311
 	}
