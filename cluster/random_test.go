@@ -211,7 +211,7 @@ func randomClients(t *testing.T, seed uint64) {
 	size, trail := []int{3, 1, 3, 4}[seed%4], &trails{events: map[string][]string{}}
 	queueType := oneOf(r, "fifo", "fifo", "lifo")
 	o := clustertest.Options{Seed: seed, Latency: oneOf(r, 0, time.Millisecond, 10*time.Millisecond), DiskLatency: oneOf(r, 0, 5*time.Millisecond),
-		QueuePage: oneOf(r, 0, 1<<10), StormSize: oneOf(r, 0, 2),
+		QueuePage: oneOf(r, 0, 1<<10), StormSize: oneOf(r, 0, 2), Standalone: size == 1 && r.IntN(4) > 0,
 		Set: []string{"log.console.level=error", "allow_anonymous=off", "plugins.mount=on", "plugins.acl=off",
 			"plugins.all=" + map[bool]string{true: "on", false: "off"}[revocation == ""],
 			"plugins.trails=" + oneOf(r, "on", "off"), // a hook for drops makes the broker read backlogs that it would only count
@@ -256,7 +256,7 @@ func randomClients(t *testing.T, seed uint64) {
 	}
 	var restarted chan struct{}
 	running := make(chan struct{}, 1)
-	if size > 1 && r.IntN(3) > 0 || size > 3 {
+	if r.IntN(3) > 0 || size > 3 {
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
 		restarted = make(chan struct{})
 		go func() {

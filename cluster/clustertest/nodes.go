@@ -55,6 +55,8 @@ type Options struct {
 	QueuePage int
 	// StormSize is cluster.Parts.StormSize.
 	StormSize int
+	// Standalone is for one node without a cluster. Its Cluster is nil.
+	Standalone bool
 }
 
 // Nodes is a cluster under test.
@@ -114,7 +116,7 @@ func Open(t testing.TB, n int, o Options) *Nodes {
 	}
 	x.Together()
 	for _, node := range x.all {
-		if !node.unreplicated {
+		if !node.unreplicated && !o.Standalone {
 			if err := <-node.started; err != nil {
 				t.Fatal(err)
 			}
@@ -130,7 +132,7 @@ func (x *Nodes) Node(n int) *Node { return x.all[n-1] }
 // Together waits until all nodes that run have links and equal tables.
 func (x *Nodes) Together() {
 	x.t.Helper()
-	brokertest.Eventually(x.t, func() bool { return x.apart() == "" })
+	brokertest.Eventually(x.t, func() bool { return x.o.Standalone || x.apart() == "" })
 }
 
 // apart says what two nodes that run do not agree about, "" = nothing.
@@ -202,7 +204,13 @@ func (x *Nodes) Heal() {
 
 // Stop stops a node in order. Its links end first, so that nothing changes any more that
 // others might hear of. Further calls do nothing.
-func (n *Node) Stop() { n.stop(n.Cluster.Close) }
+func (n *Node) Stop() { n.stop(n.closeCluster) }
+
+func (n *Node) closeCluster() {
+	if n.Cluster != nil {
+		n.Cluster.Close()
+	}
+}
 
 // Shutdown stops a node as lunemq does: its links end when its clients have gone.
 func (n *Node) Shutdown() { n.stop(func() {}) }
@@ -280,7 +288,7 @@ func (n *Node) Kill() {
 	n.Unplug()
 	n.nodes.book.Kill(n.dir)
 	n.nodes.book.Expire()
-	n.Cluster.Close()
+	n.closeCluster()
 	n.disk.lose()
 	_ = n.Host.Close() // its goroutines end; without its store that is not clean
 	n.Broker.Broker = nil

@@ -63,6 +63,9 @@ func (n *Node) start(refusal error) error {
 	started := make(chan error, 2) // first nil, when the node accepts links
 	n.started = started
 	machine := system{simos.New(n.sockets, &n.Files, 8<<30), n, sync.OnceFunc(func() { started <- nil })}
+	if x.o.Standalone {
+		machine.accepting = func() {}
+	}
 	shipped := node.New(node.Options{Adjust: n.adjust, Attached: n.attached,
 		OpenDirectory: func() membership.MachineDirectory { return directory{n.dir, x.o.Failover > 0, refusal} }})
 	b := brokertest.NewNode(x.t, brokertest.Options{Plugins: plugins, Set: n.settings()}, brokertest.Node{
@@ -80,10 +83,12 @@ func (n *Node) settings() []string {
 	if n.nodes.o.Log != nil {
 		log = "log.console=off"
 	}
-	return append([]string{"nodename=" + n.Name, "data_dir=" + simos.DataDir, log, "cluster.secret=the secret of a test",
-		"cluster.etcd.mode=external", "cluster.etcd.endpoints=http://127.0.0.1:2379", // the directory in memory stands for it
-		fmt.Sprintf("listener.tcp.default=%s:%d", n.address, mqttPort),
-		fmt.Sprintf("listener.link.default=%s:%d", n.address, linkPort)}, n.nodes.o.Set...)
+	set := []string{"nodename=" + n.Name, "data_dir=" + simos.DataDir, log, fmt.Sprintf("listener.tcp.default=%s:%d", n.address, mqttPort)}
+	if !n.nodes.o.Standalone {
+		set = append(set, "cluster.secret=the secret of a test", fmt.Sprintf("listener.link.default=%s:%d", n.address, linkPort),
+			"cluster.etcd.mode=external", "cluster.etcd.endpoints=http://127.0.0.1:2379") // the directory in memory stands for it
+	}
+	return append(set, n.nodes.o.Set...)
 }
 
 // TryDial opens a connection to the MQTT listener. It may be called while the node starts or ends.

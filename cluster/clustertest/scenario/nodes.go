@@ -57,8 +57,8 @@ func ExpectAtRest(t *testing.T, x *clustertest.Nodes, size int) {
 	Converge(x)
 	for i := 1; i <= size; i++ {
 		if n := x.Node(i); n.Broker != nil {
-			if moving := n.Cluster.Migrating(); moving != 0 {
-				t.Errorf("node %d: %d sessions are still moving", i, moving)
+			if n.Cluster != nil && n.Cluster.Migrating() != 0 {
+				t.Errorf("node %d: %d sessions are still moving", i, n.Cluster.Migrating())
 			}
 			n.Balanced()
 		}
