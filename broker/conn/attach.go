@@ -367,9 +367,13 @@ func (a *attachment) resume(now time.Time) {
 	a.conn.unlock(cl)
 	a.conn.spawn(func() {
 		defer a.conn.resumeInput()
-		v := hook.Accept
+		v, topics := hook.Accept, sessionTopics(owner)
+		a.reg.Checked = make(map[string]bool, len(topics))
+		for _, t := range topics {
+			a.reg.Checked[t.Filter] = true
+		}
 		if user := owner.Owner().Principal.Username(); user == "" || user != a.reg.Info.Username {
-			v = a.mayInherit(owner)
+			v = a.mayInherit(topics)
 		} else if !a.conn.srv.Reauthorize(a.reg.Info, false) {
 			v = hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage, Reason: "cannot authorize the subscriptions of the session"}
 		}
@@ -414,9 +418,9 @@ func (c *Conn) failLocked(now time.Time, err *mqtt.Error) {
 
 // mayInherit decides whether the client may have the subscriptions and messages of another user's session. The requests
 // of that user must give it the same subscriptions.
-func (a *attachment) mayInherit(owner *registry.Client) hook.Verdict {
+func (a *attachment) mayInherit(topics []hook.Topic) hook.Verdict {
 	var requested, added []hook.Topic
-	for _, t := range sessionTopics(owner) {
+	for _, t := range topics {
 		if t.Subscription.Added() {
 			added = append(added, t)
 		} else {

@@ -1,15 +1,19 @@
 package conn_test
 
 import (
+	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/client"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
@@ -42,4 +46,48 @@ func TestResume_ManySubscriptions(t *testing.T) {
 		defer other.mu.Unlock()
 		return other.out.Len() > 0
 	})
+}
+
+// onlyAnn is a hook that lets other users subscribe only to "public", and holds their first request until resume is closed.
+type onlyAnn struct {
+	broker.Plugin
+	asked, resume chan struct{}
+}
+
+func (x onlyAnn) Hooks() hook.Plugin {
+	return hook.Plugin{Hooks: x, Blocks: func(string) bool { return true }}
+}
+
+func (x onlyAnn) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
+	if q.Client.Username == "ann" {
+		return hook.Accept, nil
+	}
+	x.asked <- struct{}{}
+	<-x.resume
+	if slices.ContainsFunc(q.Topics, func(t hook.Topic) bool { return t.Filter != "public" }) {
+		return hook.Verdict{Decision: hook.Deny}, nil
+	}
+	return hook.Accept, nil
+}
+
+// TestResume_SubscribedDuringTheCheck: another user does not get a subscription that was made while it was authorized for the others.
+func TestResume_SubscribedDuringTheCheck(t *testing.T) {
+	x := onlyAnn{brokertest.Hooks("ann", nil), make(chan struct{}, 10), make(chan struct{})}
+	b := brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{x},
+		Set: []string{"check_usernames=off", "session_owner=any", "plugins.acl=off", "plugins.ann=on"}})
+	p := packet.Connect{Version: mqtt.V5, ClientID: "s", Username: "ann", HasUsername: true, SessionExpiry: 100, HasSessionExpiry: true}
+	ann, _ := b.Connect(p)
+	ann.Subscribe(mqtt.AtLeastOnce, "public")
+	p.Username = "bob"
+	bob := client.New(b.Dial(), mqtt.V5)
+	_ = bob.Send(&p)
+	<-x.asked
+	ann.Subscribe(mqtt.AtLeastOnce, "secret")
+	close(x.resume)
+	if got, err := bob.Receive(); err == nil {
+		t.Fatalf("bob gets %+v", got)
+	}
+	if _, ack := b.Connect(p); ack.SessionPresent {
+		t.Error("bob has the session at his next attempt")
+	}
 }

@@ -28,6 +28,8 @@ type Connection struct {
 	SuppressWills bool   // suppress_lwt_on_session_takeover
 	Owns          bool   // the session belongs to the user of Info alone: session_owner = user
 	Inherits      string // see hook.Login.Inherits
+	// Checked has the filters, as sent, that the client was authorized to take over from another user's session.
+	Checked map[string]bool
 	// Began is when the client asked for its session. A delayed will that was due by then is published. It may be zero.
 	Began time.Time
 	// Tracked is the result of lifecycle.Journal.Begin. Attach takes it over.
@@ -146,7 +148,7 @@ func (c *Client) awaits(ready func()) bool {
 // Attach gives a connection the session of its client identifier, new or resumed. It ends an older
 // connection with SessionTakenOver. The caller submits b before CONNACK, and then calls flush.
 // Messages are delivered to the connection only after Accepted. c is nil if a later connection was
-// faster, or if the session belongs to another user.
+// faster, or if the session belongs to another user or has a subscription of one that is not in Checked.
 //
 // Spec: MQTT 5.0 §3.1.4 [MQTT-3.1.4-3], [MQTT-3.1.2-4], [MQTT-3.1.2-5].
 func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Client, present bool, flush func()) {
@@ -155,7 +157,9 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	if n.reservation == 0 {
 		n.reservation = r.reservations.Add(1)
 	}
-	if n.reservation < c.reservation || !isNew && !n.MayHave(c.st.Principal, c.st.Owned) {
+	ends := !isNew && (n.CleanStart || !c.st.Persistent() || n.Replaces(c.st.Principal, c.st.Owned))
+	inherits := !isNew && !ends && !n.Continues(c.st.Principal)
+	if n.reservation < c.reservation || !isNew && !n.MayHave(c.st.Principal, c.st.Owned) || inherits && !n.hasChecked(c.st) {
 		c.Unlock()
 		r.Unreserve(&n)
 		return nil, false, nil
@@ -166,7 +170,6 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		c.evict(now, mqtt.SessionTakenOver, "")
 		c.reportDisconnected(now, n.CleanStart, &work)
 	}
-	ends := !isNew && (n.CleanStart || !c.st.Persistent() || n.Replaces(c.st.Principal, c.st.Owned))
 	switch {
 	case ends && c.pending != nil && c.pending.displaced != nil: // the last connection that was accepted has left it
 		work.will = c.takeDisplacedWill(now)
@@ -211,7 +214,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	n.Attachment.Joined(c)
 	c.setExpiry(n.Expiry, b)
 	c.setPayer(Payer(n.Info))
-	if !isNew && !ends && !n.Continues(c.st.Principal) { // now, because the connection may end before it is accepted
+	if inherits { // now, because the connection may end before it is accepted
 		c.st.ResetGrants(b)
 	}
 	c.st.Principal, c.st.Owned, c.st.Started = n.Info.Principal, n.Owns, uint32(now.Unix())

@@ -183,7 +183,7 @@ func TestAttach_OtherUser(t *testing.T) {
 
 	var b store.Batch
 	bob := &hook.Client{Key: c.key, Username: "bob", Principal: mqtt.Identity{Source: "users", Name: "bob"}.Principal()}
-	_, _, flush := r.Attach(time.Now(), Connection{Attachment: &fakeConn{}, Info: bob, Expiry: time.Hour}, &b)
+	_, _, flush := r.Attach(time.Now(), Connection{Attachment: &fakeConn{}, Info: bob, Expiry: time.Hour, Checked: map[string]bool{"t": true}}, &b)
 	r.commit(&b, nil)
 	flush()
 	rec, err := r.Store.Session(c.key)

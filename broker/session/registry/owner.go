@@ -1,7 +1,11 @@
 package registry
 
 import (
+	"iter"
+	"maps"
+
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -31,6 +35,19 @@ func (n *Connection) Replaces(earlier mqtt.Principal, owned bool) bool {
 // principal alone. Sessions of anonymous clients are not protected, since these clients could otherwise block client identifiers.
 func (n *Connection) MayHave(earlier mqtt.Principal, owned bool) bool {
 	return !n.Owns || !owned || n.Continues(earlier) || n.Replaces(earlier, owned)
+}
+
+// hasChecked reports whether Checked has all subscriptions of a session, including ended ones that may have messages. Its user can
+// subscribe while plugins decide about the others.
+func (n *Connection) hasChecked(st *session.State) bool {
+	for _, all := range []iter.Seq2[string, mqtt.Subscription]{st.Subscriptions(), maps.All(st.Ended())} {
+		for sent := range all {
+			if !n.Checked[sent] {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // Owner returns the owner of the connection's session, for other nodes.
