@@ -13,7 +13,6 @@ import (
 
 // The kernel's socket buffers are outside memory_limit, but all clients share their limit (tcp_mem, or that of the cgroup).
 const (
-	maxUnsent    = 64 << 10 // bytes in the socket of a tenant's client
 	socketsEvery = time.Second
 	socketsGrace = 5 // checks for which a tenant may exceed its allowance, for example with a broadcast
 )
@@ -31,9 +30,16 @@ func (c *Conn) control(f func(fd int)) {
 // limitSocket is called for a tenant's client, once it is charged to Server.connectionMemory.
 func (c *Conn) limitSocket() {
 	c.control(func(fd int) {
-		socket.LimitUnsent(fd, maxUnsent)
+		socket.LimitTenant(fd)
 		c.srv.watchSockets()
 	})
+}
+
+// ClosingSocket implements engine.SocketCloser.
+func (c *Conn) ClosingSocket(fd int) {
+	if c.account() != nil {
+		socket.DiscardOutput(fd)
+	}
 }
 
 // skipLinger keeps a TLS or WebSocket connection that is being closed from waiting for its client, if the tenant is overdrawn or has many

@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/transport/socket"
 	"github.com/lunemq/lunemq/conf/tlsconfig"
 )
 
@@ -141,7 +142,11 @@ func (r *runner) openSocket(ctx context.Context, network, address string) (net.C
 	if err != nil {
 		return nil, err
 	}
-	return r.set.host.TimeSlice(r.spec.mountpoint()).Conn(nc), nil
+	slice := r.set.host.TimeSlice(r.spec.mountpoint())
+	if slice != nil {
+		socket.Control(nc, socket.LimitTenant)
+	}
+	return slice.Conn(nc), nil
 }
 
 // dial opens the network connection to the remote broker.

@@ -27,6 +27,12 @@ type ReadLimiter interface {
 	ReadLimit() int
 }
 
+// SocketCloser is a Handler that decides what becomes of output that the peer has not taken in the linger time.
+type SocketCloser interface {
+	// ClosingSocket is called like Closed, but just before a socket of the operating system is closed. It must not call the Conn.
+	ClosingSocket(fd int)
+}
+
 // Conn is one connection as its handler uses it. All methods are safe for concurrent use and do not block.
 // Once the connection is closed they have no effect.
 type Conn interface {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
-	"github.com/lunemq/lunemq/broker/limits/portguard"
 	"github.com/lunemq/lunemq/broker/limits/quota"
 	"github.com/lunemq/lunemq/broker/transport/socket"
 )
@@ -55,9 +54,6 @@ func newSettings(s Spec) *settings {
 // when the connection is accepted.
 func (s *settings) proxyNamesClient() bool { return s.proxy.Header || s.ws != nil && s.ws.On }
 
-// maxGuardedUnsent limits the bytes that the kernel keeps for an HTTP client that does not read. They would be megabytes.
-const maxGuardedUnsent = 64 << 10
-
 // admit passes c to accept if the limits allow it, after its handshakes if it needs any.
 func (l *Listener) admit(c net.Conn) {
 	p := Peer{Remote: addrPort(c.RemoteAddr()), Local: addrPort(c.LocalAddr()), Since: time.Now()}
@@ -73,7 +69,7 @@ func (l *Listener) admit(c net.Conn) {
 	}
 	base := l.count(c, ip)
 	if l.guard != nil {
-		socket.LimitUnsent(portguard.Descriptor(base), maxGuardedUnsent)
+		socket.Control(base, socket.LimitTenant)
 		base.entry.Store(l.guard.Add(base))
 	}
 	l.mu.Lock()

@@ -8,9 +8,12 @@ import (
 	"os"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/portguard"
 	"github.com/lunemq/lunemq/broker/limits/timeslice"
+	"github.com/lunemq/lunemq/broker/retry"
+	"github.com/lunemq/lunemq/broker/transport/socket"
 	"github.com/lunemq/lunemq/conf/value"
 )
 
@@ -87,12 +90,39 @@ type countedConn struct {
 	ended    atomic.Bool
 	entry    atomic.Pointer[portguard.Entry] // nil without a guard
 
-	lingers atomic.Bool // does not count as open
+	lingers  atomic.Bool // does not count as open
+	flushing atomic.Bool // see Close
 }
 
-// Close closes the socket. The first call releases the connection from the limits.
+// flushTime is how long the peer of a guarded port can read after Close.
+const flushTime = 10 * time.Second
+
+// Close closes the socket, and releases the connection from the limits. On a guarded port, a socket with much output stays open and
+// evictable until the peer has that. Otherwise the kernel would keep the output of any number of closed ones.
 func (c *countedConn) Close() error {
-	c.entry.Load().Remove()
+	switch entry := c.entry.Load(); {
+	case entry == nil || entry.Evicted() || !socket.HasMuchOutput(c):
+		return c.closeNow()
+	case !c.flushing.Swap(true):
+		entry.Release()
+		_ = c.CloseWrite()            // the peer may have reset it
+		_ = c.SetDeadline(time.Now()) // ends calls in progress
+		go func() {
+			var polls retry.Backoff
+			for end := time.Now().Add(flushTime); socket.HasMuchOutput(c) && time.Now().Before(end); {
+				retry.SleepUnless(nil, polls.Next(10*time.Millisecond, time.Second))
+			}
+			_ = c.closeNow()
+		}()
+	}
+	return nil
+}
+
+func (c *countedConn) closeNow() error {
+	if entry := c.entry.Load(); entry != nil {
+		entry.Remove()
+		socket.Control(c, socket.DiscardOutput)
+	}
 	if c.listener.certs != nil {
 		c.listener.certs.tracker.remove(c)
 	}

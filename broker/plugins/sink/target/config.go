@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/timeslice"
+	"github.com/lunemq/lunemq/broker/transport/socket"
 	"github.com/lunemq/lunemq/conf/tlsconfig"
 	"github.com/lunemq/lunemq/conf/value"
 )
@@ -176,20 +177,31 @@ func (c *Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, err := c.DialWith(ctx, address, config)
+	conn, err := c.dial(ctx, address, config, false)
 	if err != nil {
 		return nil, c.Unreachable(err)
 	}
 	return conn, nil
 }
 
-// DialWith is Dial with a result of TLSConfig. An error is for Unreachable.
+// DialWith is Dial with a result of TLSConfig, for a protocol in which only an answer confirms output. An error is for Unreachable.
 func (c *Config) DialWith(ctx context.Context, address string, config *tls.Config) (net.Conn, error) {
+	return c.dial(ctx, address, config, true)
+}
+
+// dial implements both. With discards, closing the connection to a tenant's server may discard its output.
+func (c *Config) dial(ctx context.Context, address string, config *tls.Config, discards bool) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	conn = c.TimeSlice.Conn(conn)
+	if c.TimeSlice != nil {
+		socket.Control(conn, socket.LimitTenant)
+		if discards {
+			conn = socket.Discarding(conn)
+		}
+		conn = c.TimeSlice.Conn(conn)
+	}
 	if config == nil {
 		return conn, nil
 	}

@@ -284,6 +284,9 @@ func (c *conn) release(now time.Time) {
 	c.turn.released = true
 	c.loop.remove(c)
 	c.out.Lock()
+	if h, is := c.handler.(engine.SocketCloser); is {
+		h.ClosingSocket(int(c.fd))
+	}
 	rawClose(c.fd)
 	c.fd = -1
 	c.out.Unlock()

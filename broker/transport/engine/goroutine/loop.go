@@ -175,6 +175,10 @@ func (c *conn) finish() {
 	if linger {
 		c.drain()
 	}
+	h, decides := c.handler.(engine.SocketCloser)
+	if s, is := any(c).(engine.Socket); is && decides {
+		s.Control(h.ClosingSocket)
+	}
 	_ = c.nc.Close()
 	c.mu.Lock()
 	c.writeFailed = true
