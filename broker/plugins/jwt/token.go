@@ -30,17 +30,18 @@ type token struct {
 // parseToken returns nil for a text that is not a token, such as an ordinary password. Unlike the parser of golang-jwt
 // it accepts any algorithm, so that the operator learns which one is not supported.
 func parseToken(text []byte) *token {
-	parts := strings.SplitN(string(bytes.TrimSpace(text)), ".", 4)
+	whole := string(bytes.TrimSpace(text))
+	parts := strings.SplitN(whole, ".", 4)
 	if len(parts) != 3 {
 		return nil
 	}
 	header, payload := decodeObject[json.RawMessage](parts[0]), decodeObject[json.RawMessage](parts[1])
-	algorithm := decodeString(header["alg"])
+	algorithm := decodeLabel(header["alg"])
 	if algorithm == "" || payload == nil {
 		return nil
 	}
-	t := &token{algorithm: canonicalAlgorithm(algorithm), keyID: decodeString(header["kid"]), issuer: decodeString(payload["iss"]),
-		payload: parts[1], signed: parts[0] + "." + parts[1], signature: decodeMember(parts[2])}
+	t := &token{algorithm: canonicalAlgorithm(algorithm), keyID: decodeLabel(header["kid"]), issuer: decodeLabel(payload["iss"]),
+		payload: parts[1], signed: whole[:len(parts[0])+1+len(parts[1])], signature: decodeMember(parts[2])}
 	_, t.critical = header["crit"]
 	return t
 }
@@ -48,7 +49,14 @@ func parseToken(text []byte) *token {
 // claims decodes the payload of a token whose signature is valid.
 func (t *token) claims() claims { return decodeObject[any](t.payload) }
 
-func decodeString(value json.RawMessage) (text string) {
+// maxLabel is the length of an algorithm, key identifier or issuer as JSON, in bytes. A login keeps them while it waits for keys.
+const maxLabel = 4 << 10
+
+// decodeLabel returns such a value. A longer one matches nothing.
+func decodeLabel(value json.RawMessage) (text string) {
+	if len(value) > maxLabel {
+		return "(too long)"
+	}
 	_ = json.Unmarshal(value, &text) // a value of another type is like a missing one
 	return text
 }
