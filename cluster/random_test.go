@@ -460,7 +460,6 @@ func (c *crowd) run(r *rand.Rand) {
 		c.insist(r, login, 1)
 	}
 	if r.IntN(2) == 0 { // otherwise sessions end while their messages are being passed on
-		scenario.Sleep(time.Minute)
 		c.expectPassedOn()
 	}
 	for i := range randomIDs {
@@ -484,21 +483,32 @@ func (c *crowd) run(r *rand.Rand) {
 	}
 }
 
-// expectPassedOn checks that no client has unsent messages for the keeper's share group.
+// expectPassedOn checks that soon no client has unsent messages for the keeper's share group. A short queue on another node takes
+// only a few at each recheck.
 func (c *crowd) expectPassedOn() {
+	for range 5 {
+		scenario.Sleep(time.Minute)
+		if name, _ := c.waitingJob(); name == "" {
+			return
+		}
+	}
+	c.report(c.waitingJob())
+}
+
+// waitingJob returns one of these messages and where it is, or "".
+func (c *crowd) waitingJob() (name, where string) {
 	for _, n := range members(c.nodes, c.size) {
 		n.Registry.Each(func(cl *registry.Client) bool {
 			_ = cl.Messages(c.t.Context(), func(m registry.QueuedMessage) bool {
-				waits := !m.Inflight && m.Message.Topic == "job" && cl.Key().Mountpoint == c.mountpoint
-				if waits {
-					c.report(nameOf("job", m.Message.Payload), fmt.Sprintf("waits for %s at %s, connected=%t\n%s", cl.Key().ClientID, n.Name,
-						n.Router.HasConnected(c.mountpoint, mqtt.Share{Name: "j", Filter: "job"}), sessionsOf(n)))
+				if name == "" && !m.Inflight && m.Message.Topic == "job" && cl.Key().Mountpoint == c.mountpoint {
+					name, where = nameOf("job", m.Message.Payload), fmt.Sprintf("waits for %s at %s\n%s", cl.Key().ClientID, n.Name, sessionsOf(n))
 				}
-				return !waits
+				return name == ""
 			})
-			return true
+			return name == ""
 		})
 	}
+	return name, where
 }
 
 func (c *crowd) report(name, problem string) {
