@@ -367,16 +367,7 @@ func (a *attachment) resume(now time.Time) {
 	a.conn.unlock(cl)
 	a.conn.spawn(func() {
 		defer a.conn.resumeInput()
-		v, topics := hook.Accept, sessionTopics(owner)
-		a.reg.Checked = make(map[string]bool, len(topics))
-		for _, t := range topics {
-			a.reg.Checked[t.Filter] = true
-		}
-		if user := owner.Owner().Principal.Username(); user == "" || user != a.reg.Info.Username {
-			v = a.mayInherit(topics)
-		} else if !a.conn.srv.Reauthorize(a.reg.Info, false) {
-			v = hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage, Reason: "cannot authorize the subscriptions of the session"}
-		}
+		v := a.checkSession(owner)
 		if v.Outage != 0 && v.Decision != hook.OK { // the session may be this user's, so it must not be discarded
 			a.conn.srv.reportAttach(now, a, errEnded)
 			a.conn.refuse(now, v)
@@ -389,6 +380,27 @@ func (a *attachment) resume(now time.Time) {
 		}
 		a.reserveSession(time.Now())
 	})
+}
+
+// checkSession authorizes the client for the subscriptions of a session, and sets registry.Connection.Checked. A user of the same name
+// gets those that it is permitted, and another one all or none.
+func (a *attachment) checkSession(owner *registry.Client) hook.Verdict {
+	a.reg.Checked = map[string]bool{}
+	if user := owner.Owner().Principal.Username(); user == "" || user != a.reg.Info.Username {
+		topics := sessionTopics(owner)
+		for _, t := range topics {
+			a.reg.Checked[t.Filter] = true
+		}
+		return a.mayInherit(topics)
+	}
+	permitted, decided := a.conn.srv.Reauthorize(a.reg.Info, false)
+	if !decided {
+		return hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage, Reason: "cannot authorize the subscriptions of the session"}
+	}
+	for _, sent := range permitted {
+		a.reg.Checked[sent] = true
+	}
+	return hook.Accept
 }
 
 // refuseEarly refuses a client that accept would refuse, before it has changed an existing session. It reports whether it did.

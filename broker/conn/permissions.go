@@ -148,7 +148,10 @@ func (c *Conn) reauthorize(backoff *retry.Backoff) {
 	if !admitted && backoff.Failing() { // the plugin has had time to disconnect it
 		c.srv.RecheckAdmission(c.client.Load())
 	}
-	decided := admitted && c.srv.Reauthorize(c.info, true)
+	decided := false
+	if admitted {
+		_, decided = c.srv.Reauthorize(c.info, true)
+	}
 	c.RecallOutdatedFeeds()
 	cl := c.lock()
 	switch {

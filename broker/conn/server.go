@@ -71,8 +71,8 @@ type Server struct {
 	// Chain returns the active global chain, for wills and observers.
 	Chain func() *hook.Chain
 	// Reauthorize asks the plugins about the subscriptions of a client's session, or only about those that have Lapsed, and
-	// revokes those that they refuse. It blocks. decided is false if a plugin or the store has failed.
-	Reauthorize func(c *hook.Client, onlyLapsed bool) (decided bool)
+	// revokes those that they refuse. It blocks, and returns the filters, as sent, that they permit. decided is false if it has to be repeated.
+	Reauthorize func(c *hook.Client, onlyLapsed bool) (permitted []string, decided bool)
 	// Listeners returns the listeners that this machine has opened. It must not block, and may be nil.
 	Listeners func() []*hook.ListenerInfo
 	// GrantsChanged is called after a re-authentication has changed the permissions of a client. It must not block.

@@ -236,7 +236,7 @@ func (c *Conn) finishChanges(cl *registry.Client, list []reply, err error) {
 // failChange reverts a change. In a cluster it keeps that of a former connection: other nodes can delay the result until the next
 // connection has made the same change. It also keeps it in a session of another user, who was not authorized for the former subscription.
 func (c *Conn) failChange(cl *registry.Client, x *change) {
-	if cl != nil && cl.Session() == x.st && !cl.Attached(c) && (c.srv.Registry.Coordinator != nil || x.st.Principal.Username() != c.info.Username) {
+	if cl != nil && cl.Session() == x.st && !cl.Attached(c) && (c.srv.Registry.Coordinator != nil || x.st.Principal != c.info.Principal) {
 		cl.StoreSubscriptions(x.sent)
 		return
 	}

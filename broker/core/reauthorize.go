@@ -41,18 +41,36 @@ func (b *Broker) reauthorize(ctx context.Context, username string, key mqtt.Sess
 	if !ok {
 		return 0, false, nil
 	}
-	client := identity(&info, username)
-	changed, _, err = b.reauthorizeAs(ctx, c, &info, client, func(sent string, sub mqtt.Subscription) bool {
-		return about == nil || about(client, conn.AsRequested(sent, sub).Filter)
-	})
-	return changed, true, err
+	const attempts = 3
+	for attempt := 1; ; attempt++ {
+		client, user := identity(&info, username), info.Principal.Username()
+		x, err := b.reauthorizeAs(ctx, c, &info, client, func(sent string, sub mqtt.Subscription) bool {
+			return about == nil || about(client, conn.AsRequested(sent, sub).Filter)
+		})
+		changed += x.changed
+		if !errors.Is(err, errRightsChanged) || attempt == attempts {
+			return changed, true, err
+		}
+		if info, ok = c.Info(true); !ok || info.Principal.Username() != user { // another user was authorized when it connected
+			return changed, true, nil
+		}
+	}
+}
+
+var errRightsChanged = errors.New("the client has presented other credentials meanwhile; try again")
+
+// reauthorization is the result of reauthorizeAs.
+type reauthorization struct {
+	changed   int      // subscriptions that were removed or updated
+	permitted []string // filters, as sent, of those that were checked and stay
+	undecided bool     // a plugin has failed
 }
 
 // reauthorizeClient implements conn.Server.Reauthorize.
-func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (decided bool) {
+func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (permitted []string, decided bool) {
 	c := b.Registry.Get(client.Key)
 	if c == nil {
-		return true
+		return nil, true
 	}
 	waiting := context.Background()
 	if onlyLapsed { // the next connection checks again
@@ -60,12 +78,12 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (decide
 	}
 	endTurn, err := b.reauthorizationTurn(waiting, client.Key)
 	if err != nil {
-		return false
+		return nil, false
 	}
 	defer endTurn()
 	info, ok := c.Info(true)
 	if !ok || onlyLapsed && info.Client != client {
-		return true
+		return nil, true
 	}
 	lapsed := map[string]bool{}
 	if onlyLapsed {
@@ -75,17 +93,17 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (decide
 			}
 		}
 		if len(lapsed) == 0 || !b.Server.HasACL() && !b.Server.ChainOf(client).GrantsByHook() { // or no plugin can decide
-			return len(lapsed) == 0
+			return nil, len(lapsed) == 0
 		}
 	}
-	changed, decided, err := b.reauthorizeAs(context.Background(), c, &info, client, func(sent string, sub mqtt.Subscription) bool {
+	x, err := b.reauthorizeAs(context.Background(), c, &info, client, func(sent string, sub mqtt.Subscription) bool {
 		return !onlyLapsed || lapsed[sent] || sub.Added()
 	})
-	if changed > 0 { // the summary of a review does not count these
+	if x.changed > 0 { // the summary of a review does not count these
 		b.Log.Warn("removed subscriptions that the client is no longer permitted", "client_id", client.Key.ClientID,
-			"mountpoint", client.Key.Mountpoint, "subscriptions", changed, "remedy", "explain last lists them")
+			"mountpoint", client.Key.Mountpoint, "subscriptions", x.changed, "remedy", "explain last lists them")
 	}
-	return decided && err == nil
+	return x.permitted, !x.undecided && err == nil
 }
 
 // reauthorizationTurn waits until few sessions of the client's tenant are being reauthorized. The caller calls end afterwards, unless
@@ -116,21 +134,28 @@ func authorized(info *registry.Info) iter.Seq2[string, mqtt.Subscription] {
 	}
 }
 
-// reauthorizeAs is reauthorize for the session c, with the permissions of client. decided is false if a plugin has failed.
+// reauthorizeAs is reauthorize for the session c, with the permissions of client.
 func (b *Broker) reauthorizeAs(ctx context.Context, c *registry.Client, info *registry.Info, client *hook.Client,
-	about func(sent string, sub mqtt.Subscription) bool) (changed int, decided bool, err error) {
-	key, decided := info.Key, true
+	about func(sent string, sub mqtt.Subscription) bool) (x reauthorization, err error) {
+	key := info.Key
 	var refused []string // filters
 	stillAdded := b.stillAdded(ctx, client, info)
 	for sent, sub := range authorized(info) {
-		if !about(sent, sub) || sub.Added() && stillAdded(sent) {
+		if !about(sent, sub) {
+			continue
+		}
+		if sub.Added() && stillAdded(sent) {
+			x.permitted = append(x.permitted, sent)
 			continue
 		}
 		now, why := b.checkSubscription(ctx, client, sent, sub)
 		if err = ctx.Err(); err != nil {
 			break // the verdict may be the result of the cancellation
 		}
-		decided = decided && (why.Decision == hook.OK || why.Outage == 0)
+		x.undecided = x.undecided || why.Decision != hook.OK && why.Outage != 0
+		if now != nil {
+			x.permitted = append(x.permitted, topic.Join(now.ShareName, now.Filter))
+		}
 		if now != nil && *now == sub {
 			continue
 		}
@@ -146,7 +171,7 @@ func (b *Broker) reauthorizeAs(ctx context.Context, c *registry.Client, info *re
 		if !had || now != nil && *now == sub {
 			continue
 		}
-		changed++
+		x.changed++
 		if filter := conn.AsRequested(sent, sub).Filter; now == nil {
 			b.Log.Info("subscription removed: no longer permitted", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "filter", filter, "reason", why.Reason)
 			b.recordRevocation(client, "subscribe", filter, "subscription removed", why)
@@ -161,7 +186,7 @@ func (b *Broker) reauthorizeAs(ctx context.Context, c *registry.Client, info *re
 	if online != nil {
 		online.RecallOutdatedFeeds()
 	}
-	return changed, decided, errors.Join(err, b.dropRefused(ctx, c, refused))
+	return x, errors.Join(err, b.dropRefused(ctx, c, refused))
 }
 
 // identity returns the client for questions to plugins, connected or not.
@@ -291,8 +316,8 @@ func (b *Broker) dropRefused(ctx context.Context, c *registry.Client, refused []
 // messages of a share group go to other members. It returns once the change is stored. had is false
 // if there is no such subscription.
 //
-// If refusedTo is not nil, a filter that is removed or replaced is revoked, even if it has ended already. Nothing happens
-// if the session has got another user or other grants since refusedTo was read.
+// If refusedTo is not nil, a filter that is removed or replaced is revoked, even if it has ended already. It returns
+// errRightsChanged if the session has got another user or other grants since refusedTo was read.
 func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent string, sub *mqtt.Subscription) (had bool, err error) {
 	if c == nil {
 		return false, nil
@@ -305,9 +330,13 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 	var moved []mqtt.Queued
 	c.Lock()
 	st := c.Session()
-	if st == nil || refusedTo != nil && !sameRights(st, refusedTo) {
+	if st == nil {
 		c.Unlock()
 		return false, nil
+	}
+	if refusedTo != nil && !sameRights(st, refusedTo) {
+		c.Unlock()
+		return false, errRightsChanged
 	}
 	old, had := st.Subscription(sent)
 	if had && refusedTo != nil && subscribedSince(refusedTo, sent) {

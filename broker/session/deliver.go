@@ -184,7 +184,7 @@ func (m *Machine) Accepts() bool {
 func (m *Machine) Drop(it mqtt.Queued, r mqtt.DropReason, b *store.Batch) {
 	m.ensureTally().drop(it, r)
 	if !(Drop{it, r}).ForOtherMember() {
-		m.st.Complete(it, b)
+		m.st.complete(it, true, b)
 	}
 }
 

@@ -90,7 +90,7 @@ func (s *State) putIdentifier(f *inflight, b *store.Batch) {
 // putRelease adds to b that the client has a QoS 2 message.
 func (s *State) putRelease(f *inflight, b *store.Batch) {
 	if s.stored {
-		b.Add(store.Op{Kind: store.Release, Key: *s.Key,
+		b.Add(store.Op{Kind: store.Release, Lazy: true, Key: *s.Key,
 			Entry: store.Entry{Queued: f.item, PacketID: f.id(), Released: true}})
 		f.countRead(b)
 	}

@@ -72,8 +72,8 @@ const (
 // Op is one change.
 type Op struct {
 	Kind OpKind
-	// Lazy is set if no acknowledgement depends on this change. A store accepts it
-	// even if little disk space is left.
+	// Lazy is set if no acknowledgement depends on this change, or if it records one from a client. A store accepts it
+	// even if little disk space is left, and refuses the rest of the batch.
 	Lazy bool
 	// Replaces is set if a PutSession, PutSubscription or PutInbound replaces a record, so that
 	// it needs no more space.

@@ -14,16 +14,15 @@ import (
 // filters are those that have changed, as the client sent them. b is the batch that also stores the change, see
 // Deps.HoldRoute. StoreAhead does nothing outside a cluster. Called with the lock held.
 func (c *Client) StoreAhead(old mqtt.Subscription, b *store.Batch, filters ...string) {
-	c.StoreSubscriptions(filters...)
-	c.holdRoute(old, b)
+	if c.reg.HoldRoute != nil {
+		c.StoreSubscriptions(filters...)
+		c.holdRoute(old, b)
+	}
 }
 
 // StoreSubscriptions submits the session's present subscriptions to some filters, or their absence. It undoes StoreAhead if the
-// change is reverted. It does nothing outside a cluster. Called with the lock held.
+// change is reverted. Called with the lock held.
 func (c *Client) StoreSubscriptions(filters ...string) {
-	if c.reg.HoldRoute == nil {
-		return
-	}
 	var b store.Batch
 	for _, sent := range filters {
 		c.st.PutSubscription(&b, sent, false)
