@@ -219,6 +219,18 @@ func TestReauthentication(t *testing.T) {
 	}
 }
 
+// A will that is due right after another token was presented needs the permission of that token.
+func TestReauthentication_Will(t *testing.T) {
+	b := start(t, "jwt.a.secret="+secret, "jwt.a.publish=${sub}/${room}")
+	for i := range int64(20) {
+		c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true, AuthMethod: "JWT", AuthData: []byte(valid(`"room":"a"`)),
+			Will: &packet.Will{Topic: "ann/a"}})
+		c.Send(&packet.Auth{Code: mqtt.Reauthenticate, HasMethod: true, Method: "JWT", Data: []byte(valid(`"room":"b"`))},
+			&packet.Disconnect{Code: mqtt.DisconnectWithWill})
+		brokertest.Eventually(t, func() bool { return b.Metrics.Dropped(int(mqtt.DropNoPermission)).Count() > i })
+	}
+}
+
 // While the provider is down, cached keys work, also after a restart of the plugin, and other clients get no CONNACK.
 func TestOutage(t *testing.T) {
 	cached, unknown := edKey(), edKey()

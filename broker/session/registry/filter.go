@@ -28,15 +28,20 @@ func (c *Client) MayReceive(topic string) bool {
 	return !c.forbids(topic)
 }
 
-// ReplaceGrants gives new permissions to the connection a and to its session. Called with the lock held.
+// ReplaceGrants gives new permissions to the connection a, to its session and to its will. Called with the lock held.
 func (c *Client) ReplaceGrants(a Attachment, g *acl.Grants) {
 	if !c.Attached(a) {
 		return
 	}
 	c.info.SetGrants(g)
 	c.st.Grants = g
-	c.Account()
 	var b store.Batch
+	if c.will != nil && c.will.Message.Permit != nil {
+		permit := *c.will.Message.Permit
+		permit.Grants = g.Encode()
+		c.setWill(withPermit(c.will, &permit), &b)
+	}
+	c.Account()
 	c.st.PutRecord(&b, true)
 	c.reg.commit(&b, nil) // the record is written again when the client disconnects
 }

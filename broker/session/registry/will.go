@@ -260,19 +260,24 @@ func (c *Client) RefuseWill(w *mqtt.Will) {
 	}
 }
 
-// RegrantWill gives a will another permit, unless the client has a new will.
-func (c *Client) RegrantWill(old *mqtt.Will, p *mqtt.Permit) {
+// withPermit returns a copy of a will.
+func withPermit(old *mqtt.Will, p *mqtt.Permit) *mqtt.Will {
 	w, m := *old, *old.Message
 	w.Message, m.Permit = &m, p
+	return &w
+}
+
+// RegrantWill gives a will another permit, unless the client has a new will.
+func (c *Client) RegrantWill(old *mqtt.Will, p *mqtt.Permit) {
 	var b store.Batch
 	c.Lock()
 	defer c.Unlock()
 	switch {
 	case c.dead || c.will != old:
 	case c.conn != nil:
-		c.setWill(&w, &b)
+		c.setWill(withPermit(old, p), &b)
 	default:
-		c.setWill(&w, nil)
+		c.setWill(withPermit(old, p), nil)
 		c.putOffline(&b)
 	}
 	c.reg.commit(&b, nil)
