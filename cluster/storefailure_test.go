@@ -203,3 +203,18 @@ func TestLowDisk_AcknowledgementBesideRefusal(t *testing.T) {
 		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(1)))
 	})
 }
+
+// TestLowDisk_StandaloneWill: a will has no publisher that could repeat it.
+func TestLowDisk_StandaloneWill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 1, clustertest.Options{Standalone: true})
+		offlineMember(x, 1, "c")
+		device, _ := x.Node(1).Connect(packet.Connect{ClientID: "device", Will: &packet.Will{Topic: "a", QoS: 1, Payload: []byte("gone")}})
+		x.Node(1).LowDisk(true)
+		device.Close()
+		scenario.Quiesce()
+		x.Node(1).Kill()
+		x.Node(1).Start()
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(1)), "gone")
+	})
+}

@@ -84,6 +84,7 @@ type Server struct {
 
 	reservedIDs      sync.Map       // of struct{}, by mqtt.SessionKey: see Reserve
 	openTopics       sync.Map       // of map[string][]string, by owner: see OpenTopics
+	willReserve      store.Reserve  // outside a cluster
 	watchesSockets   atomic.Bool    // a call of shedSockets is pending
 	fullOutput       map[string]int // see shedFullest; owned by that call
 	fullInput        map[string]int // likewise
@@ -225,6 +226,9 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 	key, opened, tenant := m.Publisher, s.Gate.Opened(), s.Tenants.Of(m.Mountpoint) != nil
 	if info != nil {
 		key = info.Key
+	}
+	if s.Registry.Coordinator == nil { // in a cluster, wills also wait for space
+		defer s.willReserve.Admit(s.Store, b)()
 	}
 	var publish func(committed func(error))
 	if s.Store.Refuses(!b.Admitted) != nil { // b is not to be refused because of the will

@@ -33,8 +33,8 @@ type Wills struct {
 	backup  Backup
 	memory  *ledger.Pool // of held wills
 
-	counts   sync.Map     // of *counts, by mountpoint
-	reserved atomic.Int64 // bytes of diskReserve that are used
+	counts  sync.Map // of *counts, by mountpoint
+	reserve store.Reserve
 
 	// Guarded by the table's lock:
 	held      held
@@ -73,9 +73,6 @@ type due struct {
 	admitted    bool         // likewise; see publish
 	once        sync.Once
 }
-
-// diskReserve is how many bytes the deliveries of wills may take while the disk is short of space.
-const diskReserve = 8 << 20
 
 // silentAfter is how long a healthy link may be silent.
 const silentAfter = link.Beat * 3 / 2
@@ -136,7 +133,7 @@ func (w *Wills) fenced() bool { return w.node.Store.Refuses(false) != nil }
 
 // canPublish reports whether a will would reach all persistent sessions.
 func (w *Wills) canPublish() bool {
-	return w.lease.Held() && w.node.Store.Refuses(w.reserved.Load() >= diskReserve) == nil
+	return w.lease.Held() && w.reserve.Refuses(w.node.Store) == nil
 }
 
 // superseded reports whether the client has connected to another node. Called with the table's lock held.
@@ -180,12 +177,7 @@ func (w *Wills) publish(now time.Time, pending *due, admitted bool, b *store.Bat
 	}
 	defer w.countsOf(pending.key.Mountpoint).published.Add(1)
 	b.Admitted = b.Admitted || admitted
-	if w.node.Store.Refuses(true) == nil {
-		w.reserved.Store(0)
-	} else if admitted || w.reserved.Load() < diskReserve {
-		b.Admitted = true
-		defer func() { w.reserved.Add(int64(b.Size())) }()
-	}
+	defer w.reserve.Admit(w.node.Store, b)()
 	flush = w.node.PublishWill(now, pending.info, &will, b)
 	if done := w.node.WaitingWill(pending.key); done != nil {
 		c := w.countsOf(pending.key.Mountpoint)
