@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,12 +53,12 @@ func TestRandomClients(t *testing.T) {
 // failOnError fails the test for each error that a broker logs, except about the faults that the test causes. It discards other lines.
 type failOnError struct {
 	testing.TB
-	upgrades bool // a low disk can refuse a message of QoS 0 that a queue has counted with QoS 1
+	lowDisk *atomic.Bool // once it is set, a queue may have counted a retained message, or one of QoS 0, that the store has refused
 }
 
 func (t failOnError) Log(line ...any) {
 	text := fmt.Sprint(line...)
-	if strings.Contains(text, "level=ERROR") && !expectedError.MatchString(text) && !(t.upgrades && strings.Contains(text, "counted in the queue")) {
+	if strings.Contains(text, "level=ERROR") && !expectedError.MatchString(text) && !(t.lowDisk.Load() && strings.Contains(text, "counted in the queue")) {
 		t.Error(text)
 	}
 }
@@ -240,7 +242,8 @@ func randomClients(t *testing.T, seed uint64) {
 	}
 	o.Set = append(o.Set, "queue_when_full="+whenFull)
 	t.Logf("%d nodes, quota %s, revocation %q, %+v", size, quota, revocation, o)
-	x := clustertest.Open(failOnError{t, slices.Contains(o.Set, "upgrade_outgoing_qos=on")}, size, o)
+	var lowDisk atomic.Bool
+	x := clustertest.Open(failOnError{t, &lowDisk}, size, o)
 	if got := x.Node(1).Broker.Admin("tenant add mountpoint=acme max_queued_bytes=" + quota + oneOf(r, "", "", " max_message_rate=300")); !strings.HasPrefix(got, "Done") {
 		t.Fatal(got)
 	}
@@ -261,7 +264,7 @@ func randomClients(t *testing.T, seed uint64) {
 		restarted = make(chan struct{})
 		go func() {
 			defer close(restarted)
-			restartNodes(t, x, size, own, running)
+			restartNodes(t, x, size, own, running, &lowDisk)
 		}()
 	}
 	for _, mountpoint := range []string{"acme", "beta"} {
@@ -347,7 +350,7 @@ func breakLinks(t *testing.T, x *clustertest.Nodes, size int, r *rand.Rand) {
 }
 
 // restartNodes kills or stops nodes, one at a time, while the clients are active. Of four nodes, one leaves.
-func restartNodes(t *testing.T, x *clustertest.Nodes, size int, r *rand.Rand, running chan struct{}) {
+func restartNodes(t *testing.T, x *clustertest.Nodes, size int, r *rand.Rand, running chan struct{}, lowDisk *atomic.Bool) {
 	scenario.Sleep(time.Second) // the keepers subscribe
 	steps := 1 + r.IntN(3)
 	for i := range steps {
@@ -360,6 +363,7 @@ func restartNodes(t *testing.T, x *clustertest.Nodes, size int, r *rand.Rand, ru
 		}
 		if r.IntN(5) == 0 {
 			t.Logf("%s %s has a low disk", time.Now().Format("04:05.000"), n.Name)
+			lowDisk.Store(true)
 			n.LowDisk(true)
 			scenario.Sleep(oneOf(r, 50*time.Millisecond, time.Second))
 			n.LowDisk(false)
@@ -440,6 +444,8 @@ func (c *crowd) run(r *rand.Rand) {
 	}
 	repeat(c.publish)
 	repeat(c.publishSeries)
+	repeat(c.publishOnce)
+	repeat(c.die)
 	repeat(c.move)
 	if r.IntN(2) == 0 {
 		repeat(c.administer)
@@ -478,7 +484,7 @@ func (c *crowd) run(r *rand.Rand) {
 		}
 	}
 	c.mu.Unlock()
-	for _, id := range []string{"keeper", "source"} {
+	for _, id := range []string{"keeper", "source", "once"} {
 		c.insist(r, packet.Connect{ClientID: id, CleanStart: true}, 1).Close()
 	}
 }
@@ -586,22 +592,68 @@ func (c *crowd) note(in map[string]bool, m *packet.Publish) {
 	in[nameOf(m.Topic, m.Payload)] = true
 }
 
-// publisher connects a client without a persistent session to a random node.
-func (c *crowd) publisher(r *rand.Rand, id string) (*client.Conn, error) {
+// publisher connects a client to a random node. The caller reads its packets.
+func (c *crowd) publisher(r *rand.Rand, p packet.Connect) (*client.Conn, error) {
 	socket, err := c.nodes.Node(1 + r.IntN(c.size)).TryDial()
 	if err != nil {
 		return nil, err
 	}
 	conn := client.New(socket, mqtt.V5)
-	if _, err = conn.Connect(&packet.Connect{Version: mqtt.V5, ClientID: id, CleanStart: true, Username: c.mountpoint, HasUsername: true}); err != nil {
+	p.Version, p.Username, p.HasUsername = mqtt.V5, c.mountpoint, true
+	ack, err := conn.Connect(&p)
+	if err == nil && ack.Code.IsError() {
+		err = errors.New(ack.Code.String())
+	}
+	if err != nil {
 		conn.Close()
 	}
 	return conn, err
 }
 
+// single returns a message of QoS 2 that is a series of its own.
+func (c *crowd) single(r *rand.Rand, kind string) *packet.Publish {
+	return &packet.Publish{Topic: "o/2", QoS: 2, PacketID: 1, Payload: fmt.Append(nil, c.mountpoint, kind, r.Uint32(), " 0")}
+}
+
+// die connects a new client with a will, and closes its socket.
+func (c *crowd) die(r *rand.Rand) {
+	m := c.single(r, "will")
+	conn, err := c.publisher(r, packet.Connect{ClientID: string(m.Payload), SessionExpiry: oneOf[uint32](r, 0, 2), HasSessionExpiry: true,
+		Will: &packet.Will{Topic: m.Topic, QoS: m.QoS, Payload: m.Payload, Delay: oneOf[uint32](r, 0, 1)}})
+	if err == nil {
+		c.promise(conn, m)
+		scenario.Sleep(oneOf(r, 0, 50*time.Millisecond))
+		conn.Close()
+	}
+}
+
+// publishOnce completes the exchange for a message of QoS 2, on as many connections as that takes. It loses some of them on purpose.
+func (c *crowd) publishOnce(r *rand.Rand) {
+	m := c.single(r, "once")
+	for next := packet.Packet(m); next != nil; scenario.Sleep(10 * time.Millisecond) {
+		conn, err := c.publisher(r, scenario.Persistent("once"))
+		for err == nil && next != nil {
+			_ = conn.Send(next)
+			m.Dup = true
+			if r.IntN(3) == 0 {
+				break
+			}
+			var p packet.Packet
+			if p, err = conn.Receive(); err == nil {
+				if next = client.Answer(p); next != nil {
+					c.promise(conn, m)
+				}
+			}
+		}
+		if conn != nil {
+			conn.Close()
+		}
+	}
+}
+
 // publishSeries sends numbered messages of one QoS. It does not wait for each acknowledgement.
 func (c *crowd) publishSeries(r *rand.Rand) {
-	conn, err := c.publisher(r, "series")
+	conn, err := c.publisher(r, packet.Connect{ClientID: "series", CleanStart: true})
 	if err != nil {
 		return
 	}
@@ -636,7 +688,7 @@ func (c *crowd) promise(conn *client.Conn, m *packet.Publish) {
 
 // publish sends some messages that must not be lost.
 func (c *crowd) publish(r *rand.Rand) {
-	conn, err := c.publisher(r, "publisher")
+	conn, err := c.publisher(r, packet.Connect{ClientID: "publisher", CleanStart: true})
 	if err != nil {
 		return
 	}
