@@ -251,7 +251,6 @@ func retainedDelivery(m *mqtt.Message, sub *mqtt.Subscription) mqtt.Delivery {
 // stored with its subscription, so it must reach the store before any later removal of that subscription.
 func (c *Conn) commitRetained(cl *registry.Client, b *store.Batch) {
 	if !b.Empty() {
-		b.Admitted = true // the session has found room for them, and its position has advanced
 		b.Submit(c.srv.Store, c.srv.committed)
 		cl.Account()
 	}

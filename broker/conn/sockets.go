@@ -37,7 +37,10 @@ func (c *Conn) limitSocket() {
 
 // ClosingSocket implements engine.SocketCloser.
 func (c *Conn) ClosingSocket(fd int) {
-	if c.account() != nil {
+	cl := c.lock()
+	ofTenant := c.login >= admitted && c.account() != nil // until then, a login may change the key
+	c.unlock(cl)
+	if ofTenant {
 		socket.DiscardOutput(fd)
 	}
 }

@@ -27,9 +27,9 @@ type ReadLimiter interface {
 	ReadLimit() int
 }
 
-// SocketCloser is a Handler that decides what becomes of output that the peer has not taken in the linger time.
+// SocketCloser is a Handler that decides what becomes of output that the peer has not taken when its socket is closed.
 type SocketCloser interface {
-	// ClosingSocket is called like Closed, but just before a socket of the operating system is closed. It must not call the Conn.
+	// ClosingSocket is called like Closed, but just before a socket of the operating system is closed.
 	ClosingSocket(fd int)
 }
 

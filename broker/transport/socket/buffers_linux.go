@@ -33,3 +33,9 @@ func Shutdown(fd int) {
 func ResetOnClose(fd int) {
 	_ = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
 }
+
+// connected reports whether a socket has a peer. After a reset it has none, although Output stays the same.
+func connected(fd int) bool {
+	_, err := unix.Getpeername(fd)
+	return err == nil
+}

@@ -16,3 +16,5 @@ func Input(fd int) int { return 0 }
 
 // Shutdown does nothing on this system.
 func Shutdown(fd int) {}
+
+func connected(fd int) bool { return true }

@@ -19,9 +19,9 @@ func Control(c net.Conn, f func(fd int)) {
 	}
 }
 
-// HasMuchOutput reports whether DiscardOutput would reset c.
+// HasMuchOutput reports whether DiscardOutput would discard output of c that its peer could still get.
 func HasMuchOutput(c net.Conn) (has bool) {
-	Control(c, func(fd int) { has = Output(fd) > lastOutput })
+	Control(c, func(fd int) { has = Output(fd) > lastOutput && connected(fd) })
 	return has
 }
 

@@ -283,10 +283,10 @@ func (c *conn) discard() (more bool) {
 func (c *conn) release(now time.Time) {
 	c.turn.released = true
 	c.loop.remove(c)
-	c.out.Lock()
 	if h, is := c.handler.(engine.SocketCloser); is {
-		h.ClosingSocket(int(c.fd))
+		_ = c.loop.server.guard(func() { h.ClosingSocket(int(c.fd)) })
 	}
+	c.out.Lock()
 	rawClose(c.fd)
 	c.fd = -1
 	c.out.Unlock()

@@ -177,7 +177,7 @@ func (c *conn) finish() {
 	}
 	h, decides := c.handler.(engine.SocketCloser)
 	if s, is := any(c).(engine.Socket); is && decides {
-		s.Control(h.ClosingSocket)
+		_ = c.server.guard(func() { s.Control(h.ClosingSocket) })
 	}
 	_ = c.nc.Close()
 	c.mu.Lock()
