@@ -283,7 +283,9 @@ func randomClients(t *testing.T, seed uint64) {
 	for _, n := range members(x, size) {
 		for _, pool := range n.Ledger.Pools() {
 			name := pool.Budget().Name
-			if used := pool.UsedIn("acme") + pool.UsedIn("beta"); used != 0 && !outlastsClients(name) {
+			used := pool.UsedIn("acme") + pool.UsedIn("beta")
+			orphans := name == "migrations" && used < 1<<10 // they stay for cluster.forget_after if their node has missed the end of a session
+			if used != 0 && !outlastsClients(name) && !orphans {
 				t.Errorf("%s: the pool %s still has %d\n%s", n.Name, name, used, sessionsOf(n))
 			}
 		}
@@ -639,10 +641,11 @@ func (c *crowd) publishOnce(r *rand.Rand) {
 				break
 			}
 			var p packet.Packet
-			if p, err = conn.Receive(); err == nil {
-				if next = client.Answer(p); next != nil {
-					c.promise(conn, m)
-				}
+			if p, err = conn.Receive(); err != nil || p.Type() == packet.TypeDisconnect {
+				break
+			}
+			if next = client.Answer(p); next != nil {
+				c.promise(conn, m)
 			}
 		}
 		if conn != nil {
