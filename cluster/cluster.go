@@ -75,7 +75,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	p.Router, p.Registry, p.Services, p.Store, p.Metrics, p.Alarms = b.Router, b.Registry, b.Control(), b.Store, b.Metrics, b.Alarms
 	p.PublishWill, p.Reserved, p.Limits = b.Server.PublishWill, b.Server.IsReserved, b.OfflineLimits
 	p.Dropped = func(m *mqtt.Message, r mqtt.DropReason) { b.Registry.OnDrop(mqtt.SessionKey{}, m, r) }
-	p.WaitingWill, p.AddReceived = b.Server.WaitingWill, b.Pressure.AddReceived
+	p.WaitingWill, p.Pace = b.Server.WaitingWill, b.Server.Pace
 	p.InTenantTurn, p.ExceedsFanout, p.MemoryPool = b.Server.InTenantTurn, b.Server.ExceedsFanout, b.Node.MemoryPool
 	p.Spans = b.Server.Spans
 	if p.Replication.Failover > 0 {

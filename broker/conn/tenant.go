@@ -146,15 +146,29 @@ func (c *Conn) paceInput(now time.Time, arrived int) (paused bool) {
 	if arrived <= minPacedInput || len(c.srv.Tenants.All()) == 0 || c.client.Load() == nil {
 		return false
 	}
-	used, limit := c.srv.Pressure.Memory()
-	if limit <= 0 || used < limit/2 {
-		return false
-	}
-	wait := c.pacer().PaceInput(now, arrived, limit)
+	wait := c.srv.inputPause(now, c.info.Key.Mountpoint, arrived)
 	if wait > 0 {
 		c.throttle(now, wait)
 	}
 	return wait > 0
+}
+
+func (s *Server) inputPause(now time.Time, mountpoint string, bytes int) time.Duration {
+	used, limit := s.Pressure.Memory()
+	if limit <= 0 || used < limit/2 {
+		return 0
+	}
+	return s.Tenants.Pacer(mountpoint).PaceInput(now, bytes, limit)
+}
+
+// Pace counts so many bytes of messages like input, and returns how long the caller must pause. It is for messages that reach sessions
+// from the store or from another node. Only tenants pause.
+func (s *Server) Pace(mountpoint string, bytes int) time.Duration {
+	s.Pressure.AddReceived(bytes)
+	if s.Tenants.Of(mountpoint) == nil {
+		return 0
+	}
+	return s.inputPause(time.Now(), mountpoint, bytes)
 }
 
 // minPacedCopy is the size in bytes from which on_deliver is paced for a message, because it may copy it for each receiver.

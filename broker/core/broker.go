@@ -250,6 +250,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		HighMemory:   func() bool { return p.Pressure.Level() >= pressure.High },
 		Room:         p.Pressure.Room,
 		Memory:       p.Pressure.SessionMemory,
+		Pace:         b.Server.Pace,
 		Redistribute: b.redistribute,
 		Members:      b.members,
 		HasConnected: b.Router.HasConnected,

@@ -18,6 +18,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/session/lifecycle"
@@ -170,6 +171,7 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 	published, deliveries, matches := 0, 0, new(router.Batch)
 	var growth int64
 	var noDisk error
+	var pause time.Duration
 	fits := func(e spool.Entry) bool {
 		if b.Ledger.DiskIsShort() && b.Tenants.Of(lane.Mountpoint) != nil {
 			growth += int64(max(0, b.Router.RecordedBytes(e.Message)-e.Message.Size())) // the space of the entry becomes free
@@ -193,7 +195,7 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 			if !m.Expires.IsZero() {
 				m.Expires = m.Expires.Add(now.Sub(due[i].Due))
 			}
-			b.Pressure.AddReceived(m.Size())
+			pause = b.Server.Pace(m.Mountpoint, m.Size())
 			b.Router.PublishViaHandoff(now, &m, &batch)
 			published++
 		}
@@ -204,6 +206,7 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 		batch.Flush(now, b.Router)
 		return <-committed
 	})
+	retry.Sleep(ctx, pause)
 	if published == 0 {
 		return 0, cmp.Or(err, noDisk)
 	}

@@ -568,3 +568,38 @@ func TestRefuse_LIFO(t *testing.T) {
 		}
 	})
 }
+
+// TestShareGroupAboveTheAllowance: while a tenant pins too much memory, the messages that leave a member do not enter that of another.
+func TestShareGroupAboveTheAllowance(t *testing.T) {
+	for _, holder := range []packet.Connect{persistent("s"), clean("s")} {
+		synctest.Test(t, func(t *testing.T) {
+			const limit, count = 4 << 20, 5
+			b := withMemory(t, limit)
+			holder.ReceiveMaximum = 1
+			s, _ := b.Connect(holder)
+			s.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+			p, _ := b.Connect(clean("p"))
+			for i := range count {
+				p.Publish(numbered(i))
+			}
+			other, _ := b.Connect(clean("s2"))
+			other.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+			stuck, _ := b.Connect(clean("stuck"))
+			stuck.Subscribe(mqtt.AtLeastOnce, "b")
+			for range 30 {
+				p.Publish(packet.Publish{Topic: "b", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 40<<10)})
+			}
+			b.Pressure.SetUsed(limit / 100 * 60)
+			b.Registry.CountUsers(true)
+			s.Close()
+			if got := drain(other); got != "" {
+				t.Errorf("above the allowance, the other member gets %q", got)
+			}
+			stuck.Close()
+			timetest.Sleep(10 * time.Second)
+			if got, want := len(strings.Fields(drain(other))), count-int(min(1, holder.SessionExpiry)); got != want {
+				t.Errorf("afterwards it gets %d of %d messages", got, want)
+			}
+		})
+	}
+}

@@ -174,7 +174,7 @@ func isOfflineHere(s Subscriber) bool {
 // mayGetRoom reports whether waiting helps if a subscriber has no room. What does not fit into an empty queue never will.
 func mayGetRoom(s Subscriber) bool {
 	q, local := s.(Queue)
-	return !local || q.HasMessages()
+	return !local || q.MayGetRoom()
 }
 
 // postponeFor calls postpone for a QoS 1 or 2 message that waits for s, unless one of the two is nil.

@@ -100,8 +100,11 @@ func (c *Client) HasSpareRoom(m *mqtt.Message, d mqtt.Delivery) bool {
 	if c.dead || c.forbids(m.Topic) { // it would not be queued
 		return true
 	}
+	if c.leavesOnDisk() {
+		return false
+	}
 	full := c.full(m.Size(), d, false)
-	if full == mqtt.DropTenantFull && c.online { // otherwise the messages that fill the quota could never leave
+	if full == mqtt.DropTenantFull && c.online && !c.conn.OverShare() { // otherwise the messages that fill the quota could never leave
 		return c.reg.pools.overflow.CheckWithin(c.payer, int64(m.Size()), c.storeRoom()) == nil && c.belowHalf(m.Size())
 	}
 	return full == mqtt.DropNone && (!c.online || c.belowHalf(m.Size()))
@@ -120,11 +123,11 @@ func (c *Client) belowHalf(size int) bool {
 	return c.queueLimits().Fits(2*n, 2*bytes, size)
 }
 
-// HasMessages implements router.Queue.
-func (c *Client) HasMessages() bool {
+// MayGetRoom implements router.Queue.
+func (c *Client) MayGetRoom() bool {
 	c.Lock()
 	defer c.Unlock()
-	return c.hasMessages()
+	return c.hasMessages() || c.leavesOnDisk()
 }
 
 func (c *Client) hasMessages() bool {

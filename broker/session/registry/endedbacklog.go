@@ -191,6 +191,7 @@ func (r *Registry) passEndedPage(c *Client, x *endedBacklog) (int, error) {
 	for _, it := range f.dropped {
 		r.Dropped(c.key, it.Message, mqtt.DropSessionEnded)
 	}
+	retry.SleepUnless(r.closed, r.pace(x.Session.Mountpoint, f.moved))
 	return r.commitEndedPage(c, x, page, f.moved)
 }
 

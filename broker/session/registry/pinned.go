@@ -172,6 +172,12 @@ func (c *Client) exceedsScarceGranule() bool {
 	return c.OverAllowance() && c.messageMemory() > scarceGranule && c.reg.Tenants.Of(c.key.Mountpoint) != nil
 }
 
+// leavesOnDisk reports whether a connected client takes no messages from other members of its share groups, because its tenant has
+// pinned too much. Otherwise closing a member would only move them to the next.
+func (c *Client) leavesOnDisk() bool {
+	return c.online && !c.dead && c.OverAllowance() && c.reg.Tenants.Of(c.key.Mountpoint) != nil
+}
+
 // RetainedMayBeScarce is false if Client.RetainedScarce is false for all clients. It takes no lock.
 func (r *Registry) RetainedMayBeScarce() bool {
 	_, limit := r.memory()

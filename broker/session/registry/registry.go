@@ -72,6 +72,8 @@ type Deps struct {
 	Room func() (queues, sessions int64)
 	// Memory returns max_session_memory and memory_limit in bytes, 0 = unlimited; nil = both are unlimited.
 	Memory func() (sessions, limit int64)
+	// Pace is the method of conn.Server; nil = no pauses.
+	Pace func(mountpoint string, bytes int) time.Duration
 	// MightReceive reports whether a session whose client has not connected since the start may receive a topic
 	// on any listener. Called with the client's lock held; nil = it may.
 	MightReceive func(key mqtt.SessionKey, username string, grants *acl.Grants, topic string) bool

@@ -8,6 +8,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -178,6 +179,7 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 		}
 		err = errors.Join(err, c.commitRemoval(&b, items))
 		to.Flush(now)
+		retry.Sleep(ctx, c.reg.pace(c.key.Mountpoint, items))
 		return err
 	})
 	return n, err

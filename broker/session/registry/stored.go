@@ -43,6 +43,14 @@ func (r *Registry) firstPage(key mqtt.SessionKey, l session.Backlog) (page []mqt
 	return page, err
 }
 
+// pace returns how long a task must pause that gives other sessions these stored messages.
+func (r *Registry) pace(mountpoint string, items []mqtt.Queued) time.Duration {
+	if r.Pace == nil {
+		return 0
+	}
+	return r.Pace(mountpoint, sizeOf(items))
+}
+
 // commonPages is the number of pages of backlogs that all mountpoints outside tenants pass on at a time, for each of two purposes.
 const commonPages = 8
 
@@ -333,6 +341,7 @@ func (c *Client) passOn(x *pass) (more bool) {
 	if page == nil {
 		return permanently && c.passLoaded(share)
 	}
+	x.wait = r.pace(c.key.Mountpoint, page)
 	moved, left, err := c.passPage(page, share, permanently)
 	if moved == 0 || left == 0 { // otherwise the members were full
 		x.after = page[len(page)-1].Number
@@ -361,7 +370,7 @@ func (r *Registry) Takers(mountpoint string, share mqtt.Share, permanently bool)
 		if c.online && !c.dead {
 			n, bytes := c.st.Queued()
 			short := n < session.LoadPage && bytes < session.LoadBytes && (permanently || c.belowHalf(1)) || permanently && c.st.Recorded()
-			connected, ready = true, ready || n == 0 || short && c.conn.HasRoom(1)
+			connected, ready = true, ready || (n == 0 || short && c.conn.HasRoom(1)) && !c.leavesOnDisk()
 		}
 		c.Unlock()
 	}

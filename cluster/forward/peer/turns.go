@@ -27,7 +27,6 @@ func (r *intake) enqueue(list []arrival) {
 		bytes += list[i].size()
 	}
 	p.pools.unrouted.Charge(ledger.Mountpoint(ch.mountpoint), bytes)
-	p.node.AddReceived(int(bytes))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if n := len(ch.unrouted); n == 0 || ch.unrouted[n-1].intake != r {
@@ -53,6 +52,9 @@ func (p *Peer) routeParcels(ch *channel) {
 			return
 		}
 		for _, x := range parcels {
+			if pause := p.node.Pace(ch.mountpoint, int(x.bytes)); pause > 0 && !p.node.Sleep(p.node.Context, pause) {
+				return
+			}
 			turn := func() { x.arrivals = x.intake.routeBatch(x.arrivals, &matches) }
 			for len(x.arrivals) > 0 {
 				if p.node.InTenantTurn(p.node.Context, ch.mountpoint, turn) != nil {
