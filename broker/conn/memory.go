@@ -308,7 +308,7 @@ func rank(list []holder) []holder {
 func (s *Server) holders(now time.Time) (list []holder) {
 	parts := s.partials.all()
 	add := func(c *Conn, owner mqtt.Principal, p partial, n int, stuck bool) { // n includes the bytes of p; called with the lock held
-		if n < minHeld || c.ended {
+		if c.ended {
 			return
 		}
 		unread, weight := c.inputPaused(), n
@@ -318,14 +318,22 @@ func (s *Server) holders(now time.Time) (list []holder) {
 		list = append(list, holder{c, owner, s.ledger.Party(owner), n, weight, stuck || p.bytes >= largePartial &&
 			now.Sub(p.since) >= stallTimeout && !unread})
 	}
+	users, large := payloadUsers{}, map[*Conn]bool{}
 	s.Registry.EachLocked(func(cl *registry.Client) {
-		if c, n, stuck := connectionMemory(cl, now); c != nil {
-			add(c, registry.Payer(c.info), parts[c], n, stuck)
-			delete(parts, c)
+		if c, n, _ := connectionMemory(cl, now, users.add); n >= minHeld {
+			large[c] = true
 		}
 	})
+	s.Registry.EachLocked(func(cl *registry.Client) {
+		c, _ := cl.Connection().(*Conn)
+		if large[c] {
+			_, n, stuck := connectionMemory(cl, now, users.part)
+			add(c, registry.Payer(c.info), parts[c], n, stuck)
+		}
+		delete(parts, c)
+	})
 	for c, p := range parts { // not yet accepted: the user name may still change
-		if cl := c.client.Load(); cl != nil && cl.Overdue() {
+		if cl := c.client.Load(); cl != nil && cl.Overdue() || p.bytes < minHeld {
 			continue
 		}
 		cl := c.lock()
@@ -335,16 +343,36 @@ func (s *Server) holders(now time.Time) (list []holder) {
 	return list
 }
 
+// payloadUsers counts the references to payloads, each by its last byte. Closing one of many receivers frees little, so they share its cost.
+type payloadUsers map[*byte]int
+
+// add counts a reference, and returns the length of p.
+func (u payloadUsers) add(p []byte) int {
+	if len(p) >= registry.SharedPayload {
+		u[&p[len(p)-1]]++
+	}
+	return len(p)
+}
+
+// part returns the bytes of p that fall to one reference.
+func (u payloadUsers) part(p []byte) int {
+	if len(p) < registry.SharedPayload {
+		return len(p)
+	}
+	return len(p) / max(1, u[&p[len(p)-1]])
+}
+
 // connectionMemory returns a client's connection, nil if it has none, with the bytes that its end would free,
-// and whether its socket is stuck. Called with the lock held.
-func connectionMemory(cl *registry.Client, now time.Time) (c *Conn, bytes int, stuck bool) {
+// and whether its socket is stuck. size returns the bytes of a payload. Called with the lock held.
+func connectionMemory(cl *registry.Client, now time.Time, size func([]byte) int) (c *Conn, bytes int, stuck bool) {
 	c, _ = cl.Connection().(*Conn)
 	if c == nil {
 		return nil, 0, false
 	}
-	length := func(p []byte) int { return len(p) }
-	bytes = c.buffered(length) + cl.Session().ReplacementBytes(length) + cl.ConnectionMemory() + c.feedings().bytes()
-	cl.Session().Each(func(it mqtt.Queued) { bytes += registry.EntryBytes + it.Message.Size() })
+	bytes = c.buffered(size) + cl.Session().ReplacementBytes(size) + cl.ConnectionMemory() + c.feedings().bytes()
+	cl.Session().Each(func(it mqtt.Queued) {
+		bytes += registry.EntryBytes + it.Message.Size() - len(it.Message.Payload) + size(it.Message.Payload)
+	})
 	return c, bytes, c.socket.has(unwritable) && now.Sub(c.pending.stuck) >= stallTimeout
 }
 

@@ -217,16 +217,18 @@ func testShedUser(t *testing.T, many, few string) {
 			user = few
 		}
 		s := open(t, b, packet.Connect{Version: mqtt.V5, ClientID: fmt.Sprint(i), CleanStart: true, HasUsername: true, Username: user})
-		s.feed((&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: user, QoS: 1}}}).Append(nil, mqtt.V5))
+		s.feed((&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: fmt.Sprint(i), QoS: 1}}}).Append(nil, mqtt.V5))
 		s.mu.Lock()
 		s.room = 0
 		s.mu.Unlock()
 		all = append(all, s)
 	}
 	pub := dial(t, b, "pub", mqtt.V5)
-	pub.feedAt(now, message(1, few, 200<<10))
-	pub.feedAt(now, message(2, many, 25<<10))
-	for _, x := range []pressure.Shortage{{Stopped: 400 << 10}, {Stopped: 400 << 10, Any: 400 << 10}} {
+	pub.feedAt(now, message(1, "0", 200<<10))
+	for i := 1; i < len(all); i++ { // a shared message would count once
+		pub.feedAt(now, message(uint16(1+i), fmt.Sprint(i), 25<<10))
+	}
+	for _, x := range []pressure.Shortage{{Stopped: 200 << 10}, {Stopped: 200 << 10, Any: 200 << 10}} {
 		ended := sheds(b, now.Add(11*time.Second), x, all...)
 		if len(ended) < 8 || ended[0] == 0 {
 			t.Errorf("%v ended, want those of the user that holds most", ended)

@@ -603,3 +603,29 @@ func TestShareGroupAboveTheAllowance(t *testing.T) {
 		})
 	}
 }
+
+// TestExcessIsShedWhereItIs: the many receivers of a large message do not pass for its sole holders.
+func TestExcessIsShedWhereItIs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit, each = 16 << 20, 200
+		b := withMemory(t, limit)
+		p, _ := b.Connect(clean("p"))
+		for i := range each {
+			for _, topic := range []string{"common", fmt.Sprint(i)} {
+				s, _ := b.Connect(clean(fmt.Sprint(topic, "/", i)))
+				s.Subscribe(mqtt.AtLeastOnce, topic)
+			}
+			p.Publish(packet.Publish{Topic: fmt.Sprint(i), QoS: mqtt.AtLeastOnce, Payload: make([]byte, 40<<10)})
+		}
+		for range 5 {
+			p.Publish(packet.Publish{Topic: "common", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 60<<10)})
+		}
+		synctest.Wait()
+		b.Pressure.SetUsed(limit / 100 * 85)
+		b.Server.ShedExcess(time.Now(), b.Registry.CountUsers(true))
+		synctest.Wait()
+		if excess := b.Registry.CountUsers(true); len(excess) > 0 || b.Metrics.ConnectionsShed.Count() == 0 {
+			t.Errorf("%d connections are closed, and the excess is %v", b.Metrics.ConnectionsShed.Count(), excess)
+		}
+	})
+}

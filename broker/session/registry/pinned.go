@@ -21,8 +21,8 @@ const (
 	// also stop when all sessions hold memory_limit divided by allRetainedShare. Each session gets a scarceGranule in any case.
 	retainedShare    = 16
 	allRetainedShare = 8
-	// sharedPayload is the size in bytes from which a payload counts once for all its receivers.
-	sharedPayload = 128
+	// SharedPayload is the size in bytes from which a payload counts once for all its receivers.
+	SharedPayload = 128
 	// EntryBytes is the memory of a message in a session beyond mqtt.Message.Size: its entry in a list that grows by doubling.
 	EntryBytes = 256
 	// scarceGranule replaces granule as the memory that a tenant's confined session may hold while memory is short, and of retained messages.
@@ -129,7 +129,7 @@ type payloadSet map[*byte]struct{}
 
 // size adds a payload, and returns its length unless the set had it.
 func (s payloadSet) size(p []byte) int {
-	if before := len(s); len(p) >= sharedPayload {
+	if before := len(s); len(p) >= SharedPayload {
 		s[&p[len(p)-1]] = struct{}{}
 		if len(s) == before {
 			return 0
