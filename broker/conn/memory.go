@@ -174,9 +174,10 @@ type holder struct {
 	conn    *Conn
 	owner   mqtt.Principal
 	party   mqtt.Principal // see ledger.Ledger.Party
-	bytes   int
-	weight  int  // sort key for Shed
-	stalled bool // it makes no progress
+	bytes   int            // with its part of shared payloads
+	whole   int            // with all of these
+	weight  int            // sort key for Shed
+	stalled bool           // it makes no progress
 }
 
 // Closing a connection helps only if it holds at least minHeld bytes, and its user's connections manyHeld together.
@@ -290,12 +291,13 @@ func (s *Server) ShedExcess(now time.Time, excess map[mqtt.Principal]int64) {
 
 // rank removes the holders whose end would not help, and sorts the others as Shed describes.
 func rank(list []holder) []holder {
-	parties, users := map[mqtt.Principal]int{}, map[mqtt.Principal]int{}
+	parties, users, shared := map[mqtt.Principal]int{}, map[mqtt.Principal]int{}, map[mqtt.Principal]int{}
 	for _, h := range list {
+		shared[h.party] += h.whole - h.bytes
 		parties[h.party] += h.weight
 		users[h.owner] += h.weight
 	}
-	list = slices.DeleteFunc(list, func(h holder) bool { return parties[h.party] < manyHeld && h.bytes < largePartial })
+	list = slices.DeleteFunc(list, func(h holder) bool { return parties[h.party]+shared[h.party] < manyHeld && h.whole < largePartial })
 	slices.SortFunc(list, func(a, b holder) int {
 		return cmp.Or(cmp.Compare(parties[b.party], parties[a.party]),
 			cmp.Compare(users[b.owner], users[a.owner]), cmp.Compare(a.owner.Identity().Name, b.owner.Identity().Name),
@@ -307,7 +309,7 @@ func rank(list []holder) []holder {
 // holders returns the connections that hold a significant amount of memory.
 func (s *Server) holders(now time.Time) (list []holder) {
 	parts := s.partials.all()
-	add := func(c *Conn, owner mqtt.Principal, p partial, n int, stuck bool) { // n includes the bytes of p; called with the lock held
+	add := func(c *Conn, owner mqtt.Principal, p partial, n, whole int, stuck bool) { // both include the bytes of p; called with the lock held
 		if c.ended {
 			return
 		}
@@ -315,20 +317,20 @@ func (s *Server) holders(now time.Time) (list []holder) {
 		if unread {
 			weight -= p.bytes - p.bytes/lenience
 		}
-		list = append(list, holder{c, owner, s.ledger.Party(owner), n, weight, stuck || p.bytes >= largePartial &&
+		list = append(list, holder{c, owner, s.ledger.Party(owner), n, whole, weight, stuck || p.bytes >= largePartial &&
 			now.Sub(p.since) >= stallTimeout && !unread})
 	}
-	users, large := payloadUsers{}, map[*Conn]bool{}
+	users, large := payloadUsers{}, map[*Conn]int{}
 	s.Registry.EachLocked(func(cl *registry.Client) {
 		if c, n, _ := connectionMemory(cl, now, users.add); n >= minHeld {
-			large[c] = true
+			large[c] = n
 		}
 	})
 	s.Registry.EachLocked(func(cl *registry.Client) {
 		c, _ := cl.Connection().(*Conn)
-		if large[c] {
+		if whole := large[c]; whole > 0 {
 			_, n, stuck := connectionMemory(cl, now, users.part)
-			add(c, registry.Payer(c.info), parts[c], n, stuck)
+			add(c, registry.Payer(c.info), parts[c], n, max(n, whole), stuck)
 		}
 		delete(parts, c)
 	})
@@ -337,7 +339,7 @@ func (s *Server) holders(now time.Time) (list []holder) {
 			continue
 		}
 		cl := c.lock()
-		add(c, hook.Anonymous(c.listener.Mountpoint, c.info.Peer.Addr()), p, p.bytes, false)
+		add(c, hook.Anonymous(c.listener.Mountpoint, c.info.Peer.Addr()), p, p.bytes, p.bytes, false)
 		c.unlock(cl)
 	}
 	return list

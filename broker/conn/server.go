@@ -227,9 +227,7 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 	if info != nil {
 		key = info.Key
 	}
-	if s.Registry.Coordinator == nil { // in a cluster, wills also wait for space
-		defer s.willReserve.Admit(s.Store, b)()
-	}
+	defer s.admitWill(b)()
 	var publish func(committed func(error))
 	if s.Store.Refuses(!b.Admitted) != nil { // b is not to be refused because of the will
 		if !tenant {
@@ -249,10 +247,14 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 		}
 		record := registry.KeepWill(w, b)
 		publish = func(committed func(error)) {
-			b := store.Batch{Admitted: true}
+			b := store.Batch{Admitted: s.Registry.Coordinator != nil || s.Store.Refuses(true) == nil}
+			charge := s.admitWill(&b)
 			b.DropRecord(record)
 			b.Then(committed)
-			s.inject(time.Now(), info, &m, w, &b)
+			_, flush := s.route(time.Now(), info, &m, w, &b)
+			charge()
+			b.Submit(s.Store, s.committed)
+			flush()
 		}
 	}
 	start := func() { publish(func(error) {}) }
@@ -264,6 +266,14 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 			start()
 		}
 	}
+}
+
+// admitWill is store.Reserve.Admit outside a cluster, which has a reserve of its own and lets further wills wait.
+func (s *Server) admitWill(b *store.Batch) (charge func()) {
+	if s.Registry.Coordinator != nil {
+		return func() {}
+	}
+	return s.willReserve.Admit(s.Store, b)
 }
 
 // Inject routes a message that comes from no connection: a will, or one of the broker itself (info and will

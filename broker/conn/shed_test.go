@@ -228,7 +228,7 @@ func testShedUser(t *testing.T, many, few string) {
 	for i := 1; i < len(all); i++ { // a shared message would count once
 		pub.feedAt(now, message(uint16(1+i), fmt.Sprint(i), 25<<10))
 	}
-	for _, x := range []pressure.Shortage{{Stopped: 200 << 10}, {Stopped: 200 << 10, Any: 200 << 10}} {
+	for _, x := range []pressure.Shortage{{Stopped: 220 << 10}, {Stopped: 100 << 10, Any: 100 << 10}} {
 		ended := sheds(b, now.Add(11*time.Second), x, all...)
 		if len(ended) < 8 || ended[0] == 0 {
 			t.Errorf("%v ended, want those of the user that holds most", ended)
@@ -378,5 +378,24 @@ func TestReservation_Trickle(t *testing.T) {
 	slow[1].feed(make([]byte, 200<<10))
 	if b.Server.CloseStalled(); !slow[0].ended() || slow[1].ended() {
 		t.Errorf("closed: the slow sender %t, the fast one %t", slow[0].ended(), slow[1].ended())
+	}
+}
+
+// TestShed_SharedPayload: stalled clients of different users are closed although each has only a small part of a large message.
+func TestShed_SharedPayload(t *testing.T) {
+	b := brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 100<<20), Plugins: brokertest.AnyUser(), Set: []string{"plugins.any_user=on"}})
+	now := time.Now()
+	var all []*socket
+	for i := range 20 {
+		s := open(t, b, packet.Connect{Version: mqtt.V5, ClientID: fmt.Sprint(i), CleanStart: true, HasUsername: true, Username: fmt.Sprint(i)})
+		s.feed((&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "t", QoS: 1}}}).Append(nil, mqtt.V5))
+		s.mu.Lock()
+		s.room = 0
+		s.mu.Unlock()
+		all = append(all, s)
+	}
+	dial(t, b, "pub", mqtt.V5).feedAt(now, message(1, "t", 200<<10))
+	if ended := sheds(b, now.Add(11*time.Second), pressure.Shortage{Stopped: 1 << 20}, all...); len(ended) != len(all) {
+		t.Errorf("%d ended, want all", len(ended))
 	}
 }

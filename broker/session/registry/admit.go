@@ -100,11 +100,11 @@ func (c *Client) HasSpareRoom(m *mqtt.Message, d mqtt.Delivery) bool {
 	if c.dead || c.forbids(m.Topic) { // it would not be queued
 		return true
 	}
-	if c.leavesOnDisk() {
+	if c.leavesOnDisk() && c.reg.mayPostpone(m, c.payer) {
 		return false
 	}
 	full := c.full(m.Size(), d, false)
-	if full == mqtt.DropTenantFull && c.online && !c.conn.OverShare() { // otherwise the messages that fill the quota could never leave
+	if full == mqtt.DropTenantFull && c.online { // otherwise the messages that fill the quota could never leave
 		return c.reg.pools.overflow.CheckWithin(c.payer, int64(m.Size()), c.storeRoom()) == nil && c.belowHalf(m.Size())
 	}
 	return full == mqtt.DropNone && (!c.online || c.belowHalf(m.Size()))

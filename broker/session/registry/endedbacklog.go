@@ -30,6 +30,7 @@ type endedBacklog struct {
 	name      string         // of the record
 	payer     mqtt.Principal // zero after a restart
 	awaited   *mqtt.Share    // the group that had no room for the next page; may be nil
+	pause     time.Duration  // after the last page, see Registry.pace
 	pageLimit int            // limits the next page to about what has last found room; 0 = no limit
 
 	memory, disk *ledger.Hold
@@ -134,6 +135,7 @@ func (r *Registry) passOnEnded(x *endedBacklog, count func(messages int)) bool {
 			retry.SleepUnless(r.closed, nextPoll(&polls))
 		case n > 0:
 			polls.Reset()
+			retry.SleepUnless(r.closed, x.pause)
 		default:
 			var b store.Batch
 			r.deleteEnded(x, &b)
@@ -191,7 +193,7 @@ func (r *Registry) passEndedPage(c *Client, x *endedBacklog) (int, error) {
 	for _, it := range f.dropped {
 		r.Dropped(c.key, it.Message, mqtt.DropSessionEnded)
 	}
-	retry.SleepUnless(r.closed, r.pace(x.Session.Mountpoint, f.moved))
+	x.pause = r.pace(x.Session.Mountpoint, f.moved)
 	return r.commitEndedPage(c, x, page, f.moved)
 }
 

@@ -48,13 +48,17 @@ const (
 // Postpone adds a QoS 1 or 2 message of a share group to the group's backlog, in the commit of b, which must be submitted. It returns
 // false if the payer has no room for it. A client's lock may be held.
 func (r *Registry) Postpone(it mqtt.Queued, payer mqtt.Principal, b *store.Batch) bool {
-	mountpoint, size := it.Message.Mountpoint, int64(it.Message.Size())
-	room, _ := r.room()
-	if r.pools.queues.CheckWithin(ledger.Payer(mountpoint, payer), size, room) != nil || r.pools.queues.CheckMargin(mountpoint, size) != nil {
+	if !r.mayPostpone(it.Message, payer) {
 		return false
 	}
 	r.addToBacklog(it, payer, b)
 	return true
+}
+
+func (r *Registry) mayPostpone(m *mqtt.Message, payer mqtt.Principal) bool {
+	size := int64(m.Size())
+	room, _ := r.room()
+	return r.pools.queues.CheckWithin(ledger.Payer(m.Mountpoint, payer), size, room) == nil && r.pools.queues.CheckMargin(m.Mountpoint, size) == nil
 }
 
 // returnsToGroup calls Postpone for a QoS 1 or 2 message of a share group that was forwarded to the session, if that has no room for

@@ -341,10 +341,12 @@ func (c *Client) passOn(x *pass) (more bool) {
 	if page == nil {
 		return permanently && c.passLoaded(share)
 	}
+	last := page[len(page)-1].Number
+	page = slices.DeleteFunc(page, func(it mqtt.Queued) bool { return it.Delivery.Share == nil || *it.Delivery.Share != share })
 	x.wait = r.pace(c.key.Mountpoint, page)
 	moved, left, err := c.passPage(page, share, permanently)
 	if moved == 0 || left == 0 { // otherwise the members were full
-		x.after = page[len(page)-1].Number
+		x.after = last
 	}
 	return err == nil && (moved > 0 || left == 0 || connected)
 }
@@ -450,15 +452,9 @@ func (c *Client) passLoaded(share mqtt.Share) (more bool) {
 	return c.keepsUnsent(share, true) && <-done == nil
 }
 
-// passPage redistributes the messages of a share group in a page of the backlog, and waits for the commit. It returns how
+// passPage redistributes messages of a share group from the backlog, and waits for the commit. It returns how
 // many have left the session, and how many have stayed.
-func (c *Client) passPage(page []mqtt.Queued, share mqtt.Share, permanently bool) (moved, left int, err error) {
-	var items []mqtt.Queued
-	for _, it := range page {
-		if it.Delivery.Share != nil && *it.Delivery.Share == share {
-			items = append(items, it)
-		}
-	}
+func (c *Client) passPage(items []mqtt.Queued, share mqtt.Share, permanently bool) (moved, left int, err error) {
 	var b store.Batch
 	c.Lock()
 	if !c.mayPassOn(share, permanently) {
