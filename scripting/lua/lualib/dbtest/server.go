@@ -48,6 +48,8 @@ const startTimeout = 60 * time.Second
 // Port returns a free port below the range of ephemeral ports.
 func Port(t *testing.T) int {
 	t.Helper()
+	syscall.ForkLock.RLock() // a new process would keep the listener until its exec, and Start would take that for the server
+	defer syscall.ForkLock.RUnlock()
 	for range 100 {
 		port := 20000 + rand.IntN(12000)
 		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
