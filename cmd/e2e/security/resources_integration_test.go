@@ -1021,7 +1021,7 @@ var floods = []resource{
 	}},
 	{name: "ended sessions with a backlog", restart: true, exhaust: func(x *tenant) bool {
 		var groups []string
-		for i := range 1200 {
+		for i := range 1000 { // as many as one message may match
 			groups = append(groups, fmt.Sprintf("$share/%d/t", i))
 			c, err := x.connect(packet.Connect{ClientID: fmt.Sprint(i), SessionExpiry: 3600})
 			x.check(cmp.Or(err, c.subscribe(groups[i]), c.Close()))
