@@ -161,7 +161,13 @@ func TestOnDisk_ShareGroup(t *testing.T) {
 			} else {
 				other = join(b, "other")
 			}
-			takeNumbered(t, other, 0, count)
+			got := map[string]bool{} // in any order, see docs/concepts/cluster-guarantees.md
+			for range count {
+				got[string(other.Take().Payload)] = true
+			}
+			if len(got) != count {
+				t.Errorf("got %d different messages, want %d", len(got), count)
+			}
 			other.Quiet()
 			b.Balanced()
 		})
