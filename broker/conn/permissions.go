@@ -303,9 +303,7 @@ func (f *deliveryFilter) MaySubscribe(topic string) bool {
 	return f.listener.InProcess || f.listener.Chain().RulesOnSubscribe(f.info, t, false) == hook.OK
 }
 
-func (f *deliveryFilter) Subscribes(m *mqtt.Message) bool {
-	return f.srv.Router.Subscribes(f.client.Load(), m)
-}
+func (f *deliveryFilter) Subscribes(m *mqtt.Message) bool { return f.client.Load().Subscribes(m) }
 
 // reportDrops counts what the machine has dropped. Refused messages of share groups go to other members instead. Called without
 // the lock.

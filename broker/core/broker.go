@@ -254,6 +254,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		Redistribute: b.redistribute,
 		Members:      b.members,
 		HasConnected: b.Router.HasConnected,
+		Subscribes:   func(c *registry.Client, m *mqtt.Message) bool { return b.Router.Subscribes(c, m) },
 	})
 	b.Server.Registry, b.Router.Postpone = b.Registry, b.Registry.Postpone
 	b.Server.ChargeTo(b.Ledger)

@@ -126,7 +126,7 @@ func (s *State) JustEnded(now time.Time) bool {
 }
 
 // NoteRouted precedes a message from the router while JustEnded. It reports the same as NoteStray.
-func (s *State) NoteRouted(now time.Time, it *mqtt.Queued) (changed bool) {
+func (s *State) NoteRouted(now time.Time, it *mqtt.Queued, r Routes) (changed bool) {
 	l := s.ended
 	for i := len(l.recent) - 1; i >= 0; i-- {
 		e := l.recent[i]
@@ -135,7 +135,7 @@ func (s *State) NoteRouted(now time.Time, it *mqtt.Queued) (changed bool) {
 			changed = s.addEnded(e) || changed
 		}
 	}
-	return l.forgot && !s.MaySubscribeTo(it.Message, it.Delivery.Share) && s.NoteStray(now, it) || changed
+	return l.forgot && !s.Subscribes(it, r) && s.NoteStray(now, it) || changed
 }
 
 // NoteLate precedes retained messages for a subscription that has ended since it was permitted. It reports the same as NoteStray.
@@ -292,21 +292,17 @@ func (s *State) revoked(msg *mqtt.Message, share *mqtt.Share, f Filter) (is bool
 			}
 		}
 	}
-	return (is || s.ended.Overflow) && !s.subscribes(it, f) && (is || !f.MaySubscribe(it.Message.Topic))
+	return (is || s.ended.Overflow) && !s.Subscribes(it, f) && (is || !f.MaySubscribe(it.Message.Topic))
 }
 
-// MaySubscribeTo reports whether an active subscription delivers a message. Of a session with many it may report that wrongly.
-func (s *State) MaySubscribeTo(m *mqtt.Message, share *mqtt.Share) bool {
-	return share == nil && s.SubscriptionCount() > maxScan || s.subscribes(&mqtt.Queued{Message: m, Delivery: mqtt.Delivery{Share: share}}, nil)
-}
-
-// subscribes reports whether an active subscription delivers a message.
-func (s *State) subscribes(it *mqtt.Queued, f Filter) bool {
+// Subscribes reports whether an active subscription delivers a message. It asks r only if the session has many.
+func (s *State) Subscribes(it *mqtt.Queued, r Routes) bool {
 	if share := it.Delivery.Share; share != nil {
 		return s.InGroup(*share)
 	}
 	if s.SubscriptionCount() > maxScan {
-		return f.Subscribes(it.Message)
+		sub, exact := s.Subscription(it.Message.Topic)
+		return exact && delivers(sub, it) || r.Subscribes(it.Message)
 	}
 	for _, sub := range s.Subscriptions() {
 		if delivers(sub, it) {

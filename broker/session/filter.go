@@ -10,6 +10,11 @@ type Filter interface {
 	MayReceive(topic string) bool
 	// MaySubscribe reports whether an ACL lets the client subscribe to a topic name.
 	MaySubscribe(topic string) bool
+	Routes
+}
+
+// Routes is the routing table, as far as it concerns one session.
+type Routes interface {
 	// Subscribes reports whether a subscription of the session that is not shared matches a message. Its time does not grow
 	// with their number.
 	Subscribes(m *mqtt.Message) bool

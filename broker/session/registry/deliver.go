@@ -129,7 +129,7 @@ func (c *Client) deliverRouted(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 	case c.replaced && c.stray(now, m, d):
 		return outcome{to: sessionReplaced}
 	case !c.dead && c.st.JustEnded(now) && !c.arriving():
-		c.endedChanged(c.st.NoteRouted(now, &mqtt.Queued{Message: m, Delivery: d}))
+		c.endedChanged(c.st.NoteRouted(now, &mqtt.Queued{Message: m, Delivery: d}, c))
 	}
 	return c.deliverLocked(now, m, d, admitted, b)
 }
@@ -154,8 +154,12 @@ func (c *Client) endedChanged(changed bool) {
 // stray reports whether the router has matched a message with the session that this one has replaced. The new client may have no
 // permission for it, and the deletion of the earlier session could remove it from the store. Called with the lock held.
 func (c *Client) stray(now time.Time, m *mqtt.Message, d mqtt.Delivery) bool {
-	return !c.dead && now.Unix() <= int64(c.st.Since)+1 && !c.st.MaySubscribeTo(m, d.Share) // routing has begun at now
+	return !c.dead && now.Unix() <= int64(c.st.Since)+1 && // routing has begun at now
+		!c.st.Subscribes(&mqtt.Queued{Message: m, Delivery: d}, c)
 }
+
+// Subscribes implements session.Routes.
+func (c *Client) Subscribes(m *mqtt.Message) bool { return c.reg.Subscribes(c, m) }
 
 // deliverSome delivers messages from the given one on until one needs work without the lock, the
 // connection needs a flush, or the client is less ready than least. It returns their number and the

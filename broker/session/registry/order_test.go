@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -80,6 +81,41 @@ func TestEnd_LateAppend(t *testing.T) {
 			_, err := r.Store.Queue(c.key, 0, func(e store.Entry) bool { topics += e.Message.Topic; return true })
 			if err != nil || topics != "new" {
 				t.Errorf("deleted before the clean start: %v; the store has %q, %v", deleted, topics, err)
+			}
+		})
+	}
+}
+
+// TestAttach_LateMessage: a message that was matched before a clean start does not reach the new session, however many other
+// subscriptions that has by then.
+func TestAttach_LateMessage(t *testing.T) {
+	for _, subscriptions := range []int{1, 1000} {
+		synctest.Test(t, func(t *testing.T) {
+			r, e := newTest()
+			defer r.Close()
+			r.Subscribes = func(_ *Client, m *mqtt.Message) bool { return m.Topic == "0/new" }
+			attach(r, e, time.Hour, nil)
+			matched := time.Now()
+			c, d, submit := cleanStart(r, time.Hour)
+			submit()
+			c.Lock()
+			for i := range subscriptions {
+				filter := fmt.Sprint(i, "/+")
+				c.st.Subscribed(filter, mqtt.Subscription{Filter: filter, QoS: mqtt.AtLeastOnce})
+			}
+			c.Unlock()
+			r.Detach(time.Now(), c, d, false)
+			var b store.Batch
+			for _, topic := range []string{"old", "0/new"} {
+				m := &mqtt.Message{Topic: topic, QoS: mqtt.AtLeastOnce}
+				c.Deliver(matched, packet.Single(m), mqtt.Delivery{QoS: m.QoS}, mqtt.Offline, &b)
+			}
+			b.Submit(r.Store, func(error) {})
+			synctest.Wait()
+			var topics string
+			_, err := r.Store.Queue(c.key, 0, func(e store.Entry) bool { topics += e.Message.Topic; return true })
+			if err != nil || topics != "0/new" {
+				t.Errorf("with %d subscriptions, the store has %q, %v", subscriptions, topics, err)
 			}
 		})
 	}

@@ -32,6 +32,8 @@ type Deps struct {
 	// persistent or clean. nil = not in a cluster.
 	// Called with the client's lock held.
 	Subscribe func(c *Client, sub mqtt.Subscription)
+	// Subscribes is router.Router.Subscribes. Called with the client's lock held.
+	Subscribes func(c *Client, m *mqtt.Message) bool
 	// HoldRoute is router.Router.HoldRoute. nil = not in a cluster.
 	HoldRoute func(c *Client, sub mqtt.Subscription, b *store.Batch)
 	// Lifecycle is told when connections begin and end; nil = none.
