@@ -471,8 +471,7 @@ func (c *crowd) run(r *rand.Rand) {
 		c.expectPassedOn()
 	}
 	for i := range randomIDs {
-		// It is persistent, because one that ends with its connection does not end a session of which its node is unaware.
-		c.insist(r, packet.Connect{ClientID: fmt.Sprint("c", i), CleanStart: true, SessionExpiry: 1, HasSessionExpiry: true}, 1).Close()
+		c.insist(r, packet.Connect{ClientID: fmt.Sprint("c", i), CleanStart: true}, 1).Close()
 	}
 	for range 30 { // each may fill the keeper's queue
 		scenario.Sleep(time.Second)

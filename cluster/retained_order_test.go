@@ -319,7 +319,7 @@ func TestLater_Session(t *testing.T) {
 // as with a clock that is ahead.
 func TestPartition_CleanSessionEndsNoPersistentOne(t *testing.T) {
 	for _, clean := range []string{"ends", "stays"} {
-		for _, owner := range []string{"runs", "restarts", "is asked while down", "is fenced"} {
+		for _, owner := range []string{"runs", "restarts", "is asked while down", "is fenced", "is fenced by a clean session"} {
 			scenario.ThreeNodes(t, clean+", owner "+owner, clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
 				pub := scenario.Publisher(x, 1)
 				scenario.Isolate(x, 3)
@@ -339,13 +339,16 @@ func TestPartition_CleanSessionEndsNoPersistentOne(t *testing.T) {
 				}
 				x.Heal()
 				scenario.Sleep(10 * time.Second)
-				want, p := []string{"x"}, scenario.Persistent("c")
+				want, p, expect := []string{"x"}, scenario.Persistent("c"), scenario.ExpectResumed
 				switch owner {
 				case "is asked while down":
 					scenario.ExpectUnavailable(t, x.Node(1), p)
 				case "is fenced":
 					want, p.CleanStart = nil, true
 					scenario.Reconnect(t, x.Node(1), p)
+				case "is fenced by a clean session":
+					want, expect = nil, func(t *testing.T, n *clustertest.Node) *brokertest.Client { return scenario.ExpectNewSession(t, n) }
+					scenario.Reconnect(t, x.Node(1), scenario.CleanStart).Close()
 				}
 				if owner != "runs" {
 					x.Node(2).Start()
@@ -354,10 +357,39 @@ func TestPartition_CleanSessionEndsNoPersistentOne(t *testing.T) {
 				if clean == "stays" {
 					c.Ended()
 				}
-				scenario.Expect(t, scenario.ExpectResumed(t, x.Node(1)), want...)
+				scenario.Expect(t, expect(t, x.Node(1)), want...)
 				scenario.ExpectAtRest(t, x, 3)
 			})
 		}
+	}
+}
+
+// TestPartition_CleanStartWithStaleRecord: the session has become persistent at a node that then fails, and the node of the clean start
+// has missed that. The session must not return with its owner.
+func TestPartition_CleanStartWithStaleRecord(t *testing.T) {
+	for _, severed := range []bool{false, true} {
+		scenario.ThreeNodes(t, fmt.Sprint("severed=", severed), clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+			id := scenario.CoordinatedBy(x.Node(1))
+			clean := packet.Connect{ClientID: id, CleanStart: true}
+			scenario.Reconnect(t, x.Node(2), clean)
+			scenario.Converge(x)
+			scenario.Quiesce()
+			x.Cut(2, 3)
+			scenario.Reconnect(t, x.Node(2), scenario.Persistent(id))
+			scenario.Sleep(20 * time.Millisecond)
+			x.Cut(2, 1)
+			if severed {
+				x.Node(2).Kill()
+			}
+			scenario.Reconnect(t, x.Node(3), clean).Close()
+			x.Node(2).Kill()
+			x.Heal()
+			x.Node(2).Start()
+			scenario.Sleep(20 * time.Second)
+			if _, ack := x.Node(1).Connect(scenario.Persistent(id)); ack.Code != mqtt.Success || ack.SessionPresent {
+				t.Errorf("after a clean start: %v, session present %t", ack.Code, ack.SessionPresent)
+			}
+		})
 	}
 }
 

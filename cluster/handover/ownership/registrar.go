@@ -191,10 +191,11 @@ func (r *Registrar) receive(now time.Time, from gossip.Node, m *Message) {
 func (r *Registrar) granted(m *Message, x *registration) {
 	best, present := m.Stamp, m.Present
 	known, p := r.c.Known(m.Client)
-	if !outranks(best, known) {
+	newer := outranks(best, known)
+	if !newer {
 		best, present = known, p
 	}
-	a := &Admit{Client: m.Client, Token: x.token, Epoch: max(m.Epoch, known.Epoch+1, best.Epoch+1)}
+	a := &Admit{Client: m.Client, Token: x.token, Epoch: max(m.Epoch, known.Epoch+1, best.Epoch+1), Newer: newer}
 	if present {
 		a.Owner = best.Node
 	}

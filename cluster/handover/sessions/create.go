@@ -16,10 +16,10 @@ import (
 )
 
 // creates reports whether a connection that was admitted would begin a persistent session that another node might have, or
-// be about to begin. A clean start that fences a session has a round of its own.
+// be about to begin, or any session beside a shadowed one. A clean start that fences a session has a round of its own.
 func (s *Sessions) creates(reg *registration) bool {
 	key := reg.conn.Info.Key
-	if reg.conn.Expiry == 0 || reg.discarded && !reg.volatile || len(s.Node.Directory.View().Members) < 2 || s.Node.Reserved(key) {
+	if reg.conn.Expiry == 0 && !reg.shadows || reg.discarded && !reg.volatile || len(s.Node.Directory.View().Members) < 2 || s.Node.Reserved(key) {
 		return false
 	}
 	c := s.Node.Registry.Get(key)
@@ -181,14 +181,22 @@ func (s *Sessions) refuseAdmitted(reg *registration, err error) {
 
 // rival returns another member that has a claim for a session or a shadowed ownership record, or 0. Called with the table's lock held.
 func (s *Sessions) rival(name string) membership.Node {
-	stored := table.OwnershipOf(s.Table.GetDurable(table.Session, name))
-	shadowed := s.Table.Shadowed(name, stored)
+	shadowed := s.shadowedOwner(name)
 	for _, m := range s.Members.View().Members {
-		if m.ID != s.Node.Self && (s.Table.Of(m.ID, table.Claim, name).Present || shadowed && m.ID == stored.Node) {
+		if m.ID != s.Node.Self && (s.Table.Of(m.ID, table.Claim, name).Present || m.ID == shadowed) {
 			return m.ID
 		}
 	}
 	return 0
+}
+
+// shadowedOwner returns another node whose ownership record of a session is shadowed, or 0. Called with the table's lock held.
+func (s *Sessions) shadowedOwner(name string) membership.Node {
+	stored := table.OwnershipOf(s.Table.GetDurable(table.Session, name))
+	if stored.Node == s.Node.Self || !s.Table.Shadowed(name, stored) {
+		return 0
+	}
+	return stored.Node
 }
 
 // withdrawClaim deletes this node's claim, if it has one. Called with the table's lock held.

@@ -64,7 +64,9 @@ type registration struct {
 	epoch uint64 // that the coordinator has granted
 	// known is the stamp of the ownership record that this node had when it looked for the session.
 	known gossip.Stamp
-	// volatile is set if the session ends with its connection.
+	// shadows is set if that record hides a persistent session of another node, see table.Table.Shadowed.
+	shadows bool
+	// volatile is set if the session that was bypassed ends with its connection.
 	volatile bool
 	// cut is since when only other nodes reach the owner; zero = that is not so.
 	cut time.Time
@@ -149,13 +151,13 @@ func (s *Sessions) send(x *ownership.Send) {
 func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 	reg.epoch = a.Epoch
 	c := s.Table.Ownership(reg.name)
-	reg.known, reg.discarded, reg.bypassed = c.Stamp, false, false
+	reg.known, reg.discarded, reg.bypassed, reg.volatile = c.Stamp, false, false, false
+	reg.shadows = c.Stamp.Node != 0 && !c.Established() && s.shadowedOwner(reg.name) != 0
 	fencer, fence := s.pendingFence(reg.name, c)
-	if c.Node != a.Owner { // the coordinator knows a later ownership record
+	if a.Newer || c.Node != a.Owner { // the record is outdated, and the session may have become persistent
 		c = table.Ownership{Node: a.Owner}
 	}
 	owner := s.Migrator.Owner(c)
-	reg.volatile = c.Volatile
 	switch {
 	case s.Node.Stopped() || s.Members.Leaving():
 		s.Table.Later(func() { s.arrived(reg, members.ErrLeaves) })
@@ -178,7 +180,7 @@ func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 		s.Wills.Release(reg.name)
 		resumes := reg.conn != nil && !reg.conn.CleanStart
 		if w := s.Migrator.Connect(reg.name, owner, resumes, func(err error) { s.arrived(reg, err) }); w != nil {
-			s.await(reg, w, c.Volatile || reg.conn != nil && reg.conn.CleanStart)
+			s.await(reg, w, c.Volatile)
 		}
 	})
 }

@@ -34,14 +34,14 @@ func (reg *registration) abandoned() bool {
 	return reg.conn != nil && reg.conn.Gone != nil && time.Since(reg.began) > leastWait && reg.conn.Gone()
 }
 
-// await decides what happens if the owner of a session does not answer, see the package's documentation. startsEmpty says
-// that the client needs nothing of the session.
-func (s *Sessions) await(reg *registration, w *migrator.Wait, startsEmpty bool) {
+// await decides what happens if the owner of a session does not answer, see the package's documentation. volatile says
+// that the session ends with its connection.
+func (s *Sessions) await(reg *registration, w *migrator.Wait, volatile bool) {
 	w.Follow()
 	p := w.Progress()
-	discards := startsEmpty && !p.HoldsShared
+	discards := (volatile || reg.conn != nil && reg.conn.CleanStart) && !p.HoldsShared
 	again := func(d time.Duration) {
-		time.AfterFunc(d, func() { s.Node.Go(func() { s.await(reg, w, startsEmpty) }) })
+		time.AfterFunc(d, func() { s.Node.Go(func() { s.await(reg, w, volatile) }) })
 	}
 	_, member := s.Node.Directory.View().Member(p.Owner)
 	switch left := time.Until(s.deadline(reg, p, discards)); {
@@ -62,9 +62,12 @@ func (s *Sessions) await(reg *registration, w *migrator.Wait, startsEmpty bool) 
 			switch {
 			case !discards:
 				err = s.refusal(reg, p)
+			case volatile && s.persistent(reg.name): // its record has arrived during the wait
+				s.await(reg, w, false)
+				return
 			case s.willWaits(reg, p.Owner):
-			case reg.volatile || s.Recovery.CheckQuorum(p.Owner, !s.Lease.Required()) == nil:
-				w.Bypass(p.Owner, reg.volatile, func() { reg.discarded, reg.bypassed = true, true })
+			case volatile || s.Recovery.CheckQuorum(p.Owner, !s.Lease.Required()) == nil:
+				w.Bypass(p.Owner, volatile, func() { reg.discarded, reg.bypassed, reg.volatile = true, true, volatile })
 			case s.Recovery.Probe(p.Owner) != recovery.Direct:
 				err = s.unreachable(p.Owner, "a clean start needs that node or a quorum")
 			}
@@ -75,6 +78,12 @@ func (s *Sessions) await(reg *registration, w *migrator.Wait, startsEmpty bool) 
 			}
 		})
 	}
+}
+
+// persistent reports whether this node knows a persistent session of a client.
+func (s *Sessions) persistent(name string) bool {
+	c := s.Table.Lookup(name)
+	return c.Established()
 }
 
 var errNoWill = errors.New("no will of the client is waiting")
