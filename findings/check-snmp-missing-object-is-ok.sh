@@ -3,8 +3,7 @@
 #
 # Expected: a status other than 0 with each version of SNMP.
 # Seen: the error noSuchName of version 1 gives 3 (UNKNOWN). The exception noSuchObject of version 2c gives 0, and 3 only with a threshold.
-# In packaging/nagios/lunemq.cfg, check_lunemq_connections has no threshold, so with a wrong OID it is OK without data.
-# The checks of readiness and alarms have thresholds.
+# So each command in packaging/nagios/lunemq.cfg has a threshold.
 #
 # The plugin runs /usr/bin/snmpget, so it needs Debian's package snmp.
 set -euo pipefail

@@ -50,13 +50,19 @@ func TestIntegration_Nagios(t *testing.T) {
 	_, port, _ := strings.Cut(at, ":")
 	fill := strings.NewReplacer("$USER1$", "/usr/lib/nagios/plugins", "$HOSTADDRESS$", "127.0.0.1",
 		"$_HOSTLUNEMQ$", strings.Replace(options, "1161", port, 1))
-	want := map[string]string{"check_lunemq_ready": "SNMP OK", "check_lunemq_alarms": "SNMP CRITICAL", "check_lunemq_connections": "SNMP OK"}
-	for _, m := range regexp.MustCompile(`command_name +(\S+)\n +command_line +(.*)`).FindAllStringSubmatch(text, -1) {
-		cmd := exec.Command("sh", "-c", fill.Replace(m[2]))
+	run := func(command string) string {
+		cmd := exec.Command("sh", "-c", fill.Replace(command))
 		cmd.Env = append(os.Environ(), "SNMP_PERSISTENT_DIR="+t.TempDir())
 		out, _ := cmd.CombinedOutput() // the status is that of the service
-		if w := want[m[1]]; w == "" || !strings.Contains(string(out), w) {
+		return string(out)
+	}
+	want := map[string]string{"check_lunemq_ready": "SNMP OK", "check_lunemq_alarms": "SNMP CRITICAL", "check_lunemq_connections": "SNMP OK"}
+	for _, m := range regexp.MustCompile(`command_name +(\S+)\n +command_line +(.*)`).FindAllStringSubmatch(text, -1) {
+		if out, w := run(m[2]), want[m[1]]; w == "" || !strings.Contains(out, w) {
 			t.Errorf("%s: %s, want %q", m[1], out, w)
+		}
+		if out := run(strings.Replace(m[2], ".1883.", ".1884.", 1)); strings.Contains(out, "SNMP OK") {
+			t.Errorf("%s for a missing object: %s", m[1], out)
 		}
 		delete(want, m[1])
 	}
