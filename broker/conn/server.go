@@ -84,7 +84,6 @@ type Server struct {
 
 	reservedIDs      sync.Map       // of struct{}, by mqtt.SessionKey: see Reserve
 	openTopics       sync.Map       // of map[string][]string, by owner: see OpenTopics
-	willReserve      store.Reserve  // outside a cluster
 	watchesSockets   atomic.Bool    // a call of shedSockets is pending
 	fullOutput       map[string]int // see shedFullest; owned by that call
 	fullInput        map[string]int // likewise
@@ -227,7 +226,7 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 	if info != nil {
 		key = info.Key
 	}
-	defer s.admitWill(b)()
+	defer s.admitWill(key.Mountpoint, b)()
 	var publish func(committed func(error))
 	if s.Store.Refuses(!b.Admitted) != nil { // b is not to be refused because of the will
 		if !tenant {
@@ -245,10 +244,13 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 				return flush
 			}
 		}
+		before := b.Size()
 		record := registry.KeepWill(w, b)
+		recordBytes := b.Size() - before
 		publish = func(committed func(error)) {
+			s.Registry.WillReserve.Refund(key.Mountpoint, recordBytes) // or waiting wills would leave no room for their deliveries
 			b := store.Batch{Admitted: s.Registry.Coordinator != nil || s.Store.Refuses(true) == nil}
-			charge := s.admitWill(&b)
+			charge := s.Registry.WillReserve.Admit(key.Mountpoint, &b)
 			b.DropRecord(record)
 			b.Then(committed)
 			_, flush := s.route(time.Now(), info, &m, w, &b)
@@ -268,12 +270,12 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 	}
 }
 
-// admitWill is store.Reserve.Admit outside a cluster, which has a reserve of its own and lets further wills wait.
-func (s *Server) admitWill(b *store.Batch) (charge func()) {
+// admitWill is registry.WillReserve.Admit outside a cluster, which calls that itself and lets further wills wait.
+func (s *Server) admitWill(mountpoint string, b *store.Batch) (charge func()) {
 	if s.Registry.Coordinator != nil {
 		return func() {}
 	}
-	return s.willReserve.Admit(s.Store, b)
+	return s.Registry.WillReserve.Admit(mountpoint, b)
 }
 
 // Inject routes a message that comes from no connection: a will, or one of the broker itself (info and will

@@ -4,6 +4,7 @@ import (
 	"math"
 	"sync/atomic"
 	"time"
+	"weak"
 )
 
 // SessionKey identifies a session: two clients with one client identifier under different mountpoints are
@@ -229,6 +230,25 @@ type Will struct {
 	Volatile bool `json:"-"`
 	// Requested is set if a plugin has changed the topic name, the QoS or the retain flag.
 	Requested *Request `json:",omitempty"`
+
+	original weak.Pointer[Will] // of a result of WithPermit
+}
+
+// WithPermit returns a copy with another permit.
+func (w *Will) WithPermit(p *Permit) *Will {
+	next, m := *w, *w.Message
+	next.Message, next.original, m.Permit = &m, w.identity(), p
+	return &next
+}
+
+// Same reports whether two wills, which may be nil, are one and the same apart from calls of WithPermit.
+func (w *Will) Same(other *Will) bool { return w.identity() == other.identity() }
+
+func (w *Will) identity() weak.Pointer[Will] {
+	if w == nil || w.original == (weak.Pointer[Will]{}) {
+		return weak.Make(w)
+	}
+	return w.original
 }
 
 // Request returns what the client asked for.

@@ -22,6 +22,8 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
 	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/broker/store/memstore"
 )
 
 // numbered returns a message to the topic a that counts as 1000 bytes.
@@ -626,6 +628,64 @@ func TestExcessIsShedWhereItIs(t *testing.T) {
 		synctest.Wait()
 		if excess := b.Registry.CountUsers(true); len(excess) > 0 || b.Metrics.ConnectionsShed.Count() == 0 {
 			t.Errorf("%d connections are closed, and the excess is %v", b.Metrics.ConnectionsShed.Count(), excess)
+		}
+	})
+}
+
+// TestWills_LowDisk: the reserve for wills has shares, is not used up by the records of those that wait, and returns with the space.
+func TestWills_LowDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st := memstore.New()
+		b := brokertest.Start(t, brokertest.Options{Store: st, Network: brokertest.Pipes(), Plugins: []broker.Plugin{tenant.Plugin()},
+			Pressure: pressure.NewFixed(0, 4<<30), Set: []string{"listener.tcp.default.mountpoint=acme"}})
+		says(t, b, "tenant add mountpoint=acme", "Done")
+		says(t, b, "tenant add mountpoint=beta", "Done")
+		subscribe := func(id string, q mqtt.QoS) {
+			c, _ := b.Connect(persistent(id))
+			c.Subscribe(q, "w")
+			c.Close()
+		}
+		ids := 0
+		connect := func(n int) (devices []*brokertest.Client) {
+			for range n {
+				ids++
+				p := clean(fmt.Sprint("d", ids))
+				p.Will = &packet.Will{Topic: "w", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 60_000)}
+				c, _ := b.Connect(p)
+				devices = append(devices, c)
+			}
+			return devices
+		}
+		fail := func(devices []*brokertest.Client) {
+			b.Pressure.SetDisk(900<<20, 1<<30)
+			for _, c := range devices {
+				c.Close()
+				synctest.Wait()
+			}
+		}
+		stored := func() (n int) {
+			synctest.Wait()
+			_, _ = st.Queue(mqtt.SessionKey{Mountpoint: "acme", ClientID: "s"}, 0, func(store.Entry) bool { n++; return true })
+			return n
+		}
+		subscribe("s", mqtt.AtLeastOnce)
+		fail(connect(160))
+		first := stored()
+		if err := b.Registry.WillReserve.Refuses("beta"); first < 100 || first == 160 || err != nil {
+			t.Errorf("%d wills are stored; the other tenant: %v", first, err)
+		}
+
+		b.Pressure.SetDisk(100<<30, 1<<30)
+		timetest.Sleep(2 * time.Second)
+		for i := range 100 { // wills with so many receivers wait for their turn
+			subscribe(fmt.Sprint(i), mqtt.AtMostOnce)
+		}
+		waiting, hold := connect(120), make(chan struct{})
+		b.Tenants.Of("acme").Wills.Go(func() { <-hold })
+		fail(waiting)
+		close(hold)
+		if n := stored() - first; n < 80 {
+			t.Errorf("%d of the wills that have waited are stored", n)
 		}
 	})
 }

@@ -108,6 +108,24 @@ func TestWill_ReconnectBeforeDeletion(t *testing.T) {
 	}
 }
 
+// TestRefuseWill: a refusal applies although the will has got another permit meanwhile, but not to the will of the next connection.
+func TestRefuseWill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, e := newTest()
+		defer r.Close()
+		first, second := will(0), will(0)
+		attach(r, e, time.Hour, first)
+		c, _, _ := attach(r, e, time.Hour, second)
+		c.RegrantWill(second, &mqtt.Permit{})
+		for _, w := range []*mqtt.Will{first, second} {
+			c.RefuseWill(w)
+			if info, _ := c.Info(false); (info.Will == nil) != (w == second) {
+				t.Errorf("refused the present will: %t; it is now %v", w == second, info.Will)
+			}
+		}
+	})
+}
+
 // TestWill_StoredUntilPublished: a connection ends just after its will was submitted. Only the commit that publishes the will deletes it.
 func TestWill_StoredUntilPublished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

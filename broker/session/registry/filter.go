@@ -39,7 +39,7 @@ func (c *Client) ReplaceGrants(a Attachment, g *acl.Grants) {
 	if c.will != nil && c.will.Message.Permit != nil {
 		permit := *c.will.Message.Permit
 		permit.Grants = g.Encode()
-		c.setWill(withPermit(c.will, &permit), &b)
+		c.setWill(c.will.WithPermit(&permit), &b)
 	}
 	c.Account()
 	c.st.PutRecord(&b, true)

@@ -93,6 +93,8 @@ const shards = 64
 // Registry holds all clients. Safe for concurrent use. Lock order: client, shard, timers.
 type Registry struct {
 	Deps
+	WillReserve WillReserve
+
 	seed   maphash.Seed
 	shard  [shards]shard
 	timers timers
@@ -136,6 +138,7 @@ func New(d Deps) *Registry {
 		passing: make(tenancy.Semaphore, commonPages), ending: make(tenancy.Semaphore, commonPages),
 		passes: passes{next: map[passKey]passRequest{}, full: map[groupKey]time.Time{}, rechecks: map[*Client]*recheck{}}}
 	r.openPools()
+	r.WillReserve.open(r)
 	r.fullQueues.added = make(chan struct{}, 1)
 	for i := range r.shard {
 		r.shard[i].clients = map[mqtt.SessionKey]*Client{}

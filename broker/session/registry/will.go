@@ -246,7 +246,7 @@ func (c *Client) dropDelayedWill(b *store.Batch) {
 func (c *Client) RefuseWill(w *mqtt.Will) {
 	var b store.Batch
 	c.Lock()
-	is := !c.dead && c.will == w
+	is := !c.dead && c.will.Same(w)
 	switch {
 	case is && c.conn != nil:
 		c.setWill(nil, &b)
@@ -260,13 +260,6 @@ func (c *Client) RefuseWill(w *mqtt.Will) {
 	}
 }
 
-// withPermit returns a copy of a will.
-func withPermit(old *mqtt.Will, p *mqtt.Permit) *mqtt.Will {
-	w, m := *old, *old.Message
-	w.Message, m.Permit = &m, p
-	return &w
-}
-
 // RegrantWill gives a will another permit, unless the client has a new will.
 func (c *Client) RegrantWill(old *mqtt.Will, p *mqtt.Permit) {
 	var b store.Batch
@@ -275,9 +268,9 @@ func (c *Client) RegrantWill(old *mqtt.Will, p *mqtt.Permit) {
 	switch {
 	case c.dead || c.will != old:
 	case c.conn != nil:
-		c.setWill(withPermit(old, p), &b)
+		c.setWill(old.WithPermit(p), &b)
 	default:
-		c.setWill(withPermit(old, p), nil)
+		c.setWill(old.WithPermit(p), nil)
 		c.putOffline(&b)
 	}
 	c.reg.commit(&b, nil)

@@ -33,8 +33,7 @@ type Wills struct {
 	backup  Backup
 	memory  *ledger.Pool // of held wills
 
-	counts  sync.Map // of *counts, by mountpoint
-	reserve store.Reserve
+	counts sync.Map // of *counts, by mountpoint
 
 	// Guarded by the table's lock:
 	held      held
@@ -111,7 +110,7 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 	pending.name = format.SessionName(pending.key)
 	w.table.Lock()
 	uncertain, superseded := w.assess(pending), w.superseded(pending)
-	admitted := !uncertain && w.canPublish()
+	admitted := !uncertain && w.canPublish(pending)
 	hold := !admitted && !superseded && !will.Volatile && !w.TakenOver(pending.name)
 	if hold {
 		pending.record, pending.ticket = registry.KeepWill(will, b), b.Ticket()
@@ -132,8 +131,8 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 func (w *Wills) fenced() bool { return w.node.Store.Refuses(false) != nil }
 
 // canPublish reports whether a will would reach all persistent sessions.
-func (w *Wills) canPublish() bool {
-	return w.lease.Held() && w.reserve.Refuses(w.node.Store) == nil
+func (w *Wills) canPublish(pending *due) bool {
+	return w.lease.Held() && w.node.Registry.WillReserve.Refuses(pending.key.Mountpoint) == nil
 }
 
 // superseded reports whether the client has connected to another node. Called with the table's lock held.
@@ -177,7 +176,7 @@ func (w *Wills) publish(now time.Time, pending *due, admitted bool, b *store.Bat
 	}
 	defer w.countsOf(pending.key.Mountpoint).published.Add(1)
 	b.Admitted = b.Admitted || admitted
-	defer w.reserve.Admit(w.node.Store, b)()
+	defer w.node.Registry.WillReserve.Admit(pending.key.Mountpoint, b)()
 	flush = w.node.PublishWill(now, pending.info, &will, b)
 	if done := w.node.WaitingWill(pending.key); done != nil {
 		c := w.countsOf(pending.key.Mountpoint)
