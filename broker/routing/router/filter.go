@@ -1,8 +1,6 @@
 package router
 
 import (
-	"slices"
-
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/subtrie"
 )
@@ -70,7 +68,5 @@ func otherNodes(g *subtrie.Group[Subscriber]) (n uint32) {
 
 // Subscribes reports whether a subscription of s that is not shared matches m.
 func (r *Router) Subscribes(s Subscriber, m *mqtt.Message) bool {
-	var b Batch
-	r.match(m, &b)
-	return slices.ContainsFunc(b.result.Plain, func(x subtrie.Match[Subscriber]) bool { return x.Subscriber == s })
+	return subtrie.Of(r.subs).Matches(m.Mountpoint, m.Topic, s)
 }

@@ -68,6 +68,14 @@ func (t *Trie[S]) Match(mountpoint, topic string, r *Result[S]) {
 	}
 }
 
+// Matches reports whether a subscription of s that is not shared matches a topic name. Unlike that of Match, its work does not grow with
+// the number of subscribers of a filter.
+func (t *Trie[S]) Matches(mountpoint, topic string, s S) bool {
+	r := Result[S]{only: &sought[S]{s, t.ofSubscriber(s).hash}}
+	t.Match(mountpoint, topic, &r)
+	return slices.ContainsFunc(r.Plain, func(m Match[S]) bool { return m.Subscriber == s })
+}
+
 // push adds a child that may be nil to the nodes that Match visits, if its label matches.
 func push[S comparable](r *Result[S], n *node[S], topic string, pos int32) {
 	if n == nil {
@@ -197,6 +205,12 @@ func take[S comparable](r *Result[S], s *subs[S]) {
 	if s.many == nil {
 		r.Plain = append(r.Plain, s.one)
 		r.Filters++
+		return
+	}
+	if x := r.only; x != nil {
+		if m := s.many.plain.find(x.hash, func(m *Match[S]) bool { return m.Subscriber == x.subscriber }); m != nil {
+			r.Plain = append(r.Plain, *m)
+		}
 		return
 	}
 	if s.many.plain != nil {

@@ -3,6 +3,7 @@ package subtrie
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"sort"
 	"strings"
 	"testing"
@@ -54,6 +55,11 @@ func (p *pair) match(mountpoint, name string) {
 	var r Result[int]
 	p.trie.Match(mountpoint, name, &r)
 	p.found(mountpoint, name, &r)
+	for s := range 8 {
+		if want := slices.ContainsFunc(r.Plain, func(m Match[int]) bool { return m.Subscriber == s }); p.trie.Matches(mountpoint, name, s) != want {
+			p.t.Fatalf("Matches(%q, %q, %d) is not %t", mountpoint, name, s, want)
+		}
+	}
 	names, results := []string{}, []*Result[int]{}
 	for i := range MatchWidth + 2 {
 		names, results = append(names, name[i*len(name)/(MatchWidth+1):]), append(results, new(Result[int]))

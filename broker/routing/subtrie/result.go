@@ -50,7 +50,14 @@ type Result[S comparable] struct {
 	// subscriber occurs twice.
 	Filters int
 
-	todo []visit // scratch memory of MatchAll; empty between calls
+	todo []visit    // scratch memory of MatchAll; empty between calls
+	only *sought[S] // see Trie.Matches; nil = all subscribers
+}
+
+// sought is a subscriber with its hash.
+type sought[S comparable] struct {
+	subscriber S
+	hash       uint64
 }
 
 // keepMatches is the capacity up to which slices are reused.

@@ -158,8 +158,11 @@ func (c *Client) stray(now time.Time, m *mqtt.Message, d mqtt.Delivery) bool {
 		!c.st.Subscribes(&mqtt.Queued{Message: m, Delivery: d}, c)
 }
 
-// Subscribes implements session.Routes.
-func (c *Client) Subscribes(m *mqtt.Message) bool { return c.reg.Subscribes(c, m) }
+// Subscribes implements session.Routes. A session whose routes are withdrawn takes what was matched before, and passes it on. The caller
+// holds the lock.
+func (c *Client) Subscribes(m *mqtt.Message) bool {
+	return c.pending != nil && c.pending.withdrawn && !c.online || c.reg.Subscribes(c, m)
+}
 
 // deliverSome delivers messages from the given one on until one needs work without the lock, the
 // connection needs a flush, or the client is less ready than least. It returns their number and the
