@@ -44,7 +44,7 @@
 // Two things end a session without its owner, and both need a quorum. A clean start fences it: a quorum commits its announcement,
 // and then a deletion with a much greater epoch. The removal of the owner from etcd deletes its records. An owner without replicas needs no
 // quorum to serve the sessions that it has. A session that ends with its connection needs none either, so it never ends a persistent
-// one of which its node was unaware (table.Table.Shadowed).
+// one of which its node was unaware (table.Table.Shadowed). Once a node knows of the persistent one, the rules above apply to any connection.
 //
 // A persistent session begins when a quorum has committed its node's claim, and knows of no other (package sessions). It changes
 // its owner by one commit of the old one. So a partition yields no second session. Only a disk that the cluster had given up can

@@ -393,6 +393,22 @@ func TestPartition_CleanStartWithStaleRecord(t *testing.T) {
 	}
 }
 
+// TestPartition_StaleRecordOfCleanSession: a node has missed the last connection of a client whose session ends with it, and accepts the
+// client all the same.
+func TestPartition_StaleRecordOfCleanSession(t *testing.T) {
+	scenario.ThreeNodes(t, "killed", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		p := packet.Connect{ClientID: scenario.CoordinatedBy(x.Node(1))}
+		scenario.Reconnect(t, x.Node(2), p)
+		scenario.Converge(x)
+		scenario.Quiesce()
+		x.Cut(2, 3)
+		scenario.Reconnect(t, x.Node(2), p)
+		scenario.Sleep(20 * time.Millisecond)
+		x.Cut(2, 1)
+		scenario.Reconnect(t, x.Node(3), p)
+	})
+}
+
 // TestPartition_EndedSessionIsNotShadowed: the earlier owner of a session fails before it has withdrawn its record. A clean start has
 // ended the session with its consent, so the next one does not wait for that node.
 func TestPartition_EndedSessionIsNotShadowed(t *testing.T) {

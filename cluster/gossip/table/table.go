@@ -54,6 +54,7 @@ type Table struct {
 	later      []func()
 	awaited    []*awaited
 	withdrawn  map[string]withdrawn
+	requested  time.Time // see RequestMissing
 }
 
 // Open reads the records from the store. If the node runs alone, it raises n.Incarnation above the incarnations in the
@@ -262,6 +263,15 @@ func (t *Table) resetBatch() {
 	t.disk.b.Reset()
 	if cap(t.disk.b.Ops) > maxSpareOps {
 		t.disk.b.Ops = nil
+	}
+}
+
+// RequestMissing asks the other nodes for the records that this one lacks, at most ten times per second.
+func (t *Table) RequestMissing(now time.Time) {
+	if now.Sub(t.requested) >= 100*time.Millisecond {
+		t.requested = now
+		t.Refresh()
+		t.node.Wake()
 	}
 }
 

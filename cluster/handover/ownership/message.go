@@ -76,5 +76,6 @@ type Admit struct {
 	Token  any         // of Connect
 	Epoch  uint64      // for the ownership record
 	Owner  gossip.Node // that has claimed the session; 0 = there is none
-	Newer  bool        // the coordinator knows a later ownership record than this node
+	// Latest is the stamp of the latest ownership record that this node or the coordinator knows.
+	Latest gossip.Stamp
 }

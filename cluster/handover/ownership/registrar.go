@@ -191,11 +191,10 @@ func (r *Registrar) receive(now time.Time, from gossip.Node, m *Message) {
 func (r *Registrar) granted(m *Message, x *registration) {
 	best, present := m.Stamp, m.Present
 	known, p := r.c.Known(m.Client)
-	newer := outranks(best, known)
-	if !newer {
+	if !outranks(best, known) {
 		best, present = known, p
 	}
-	a := &Admit{Client: m.Client, Token: x.token, Epoch: max(m.Epoch, known.Epoch+1, best.Epoch+1), Newer: newer}
+	a := &Admit{Client: m.Client, Token: x.token, Epoch: max(m.Epoch, known.Epoch+1, best.Epoch+1), Latest: best}
 	if present {
 		a.Owner = best.Node
 	}

@@ -167,7 +167,7 @@ func (s *Sessions) decide(reg *registration, noQuorum error) {
 	case rival != 0:
 		err = s.unreachable(rival, "it has the session or was creating it")
 	case s.Lease.Required():
-		err = fmt.Errorf("cluster: cannot create a persistent session: %w; see cluster show", noQuorum)
+		err = fmt.Errorf("cluster: cannot create or replace a persistent session: %w; see cluster show", noQuorum)
 	default:
 		err = fmt.Errorf("cluster: %w, or may be: %w; see cluster show", registry.ErrUnreachable, noQuorum)
 	}

@@ -4,7 +4,8 @@
 //
 //  1. The client's coordinator grants the connection its turn, and names the owner of the session (package ownership).
 //  2. If that is another node, it ends the old connection and consents to the migration (packages migration and migrator).
-//  3. If a persistent session is to begin, a quorum commits this node's claim, and answers with its own records (create.go).
+//  3. If a persistent session is to begin, or the record of one is shadowed, a quorum commits this node's claim, and answers with its own
+//     records (create.go).
 //  4. The registry attaches the connection. This node writes the ownership record, and then sends CONNACK.
 //
 // # If the owner does not answer

@@ -154,7 +154,7 @@ func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 	reg.known, reg.discarded, reg.bypassed, reg.volatile = c.Stamp, false, false, false
 	reg.shadows = c.Stamp.Node != 0 && !c.Established() && s.shadowedOwner(reg.name) != 0
 	fencer, fence := s.pendingFence(reg.name, c)
-	if a.Newer || c.Node != a.Owner { // the record is outdated, and the session may have become persistent
+	if c.Node != a.Owner || c.Stamp.Compare(a.Latest) < 0 { // the coordinator knows a later ownership record
 		c = table.Ownership{Node: a.Owner}
 	}
 	owner := s.Migrator.Owner(c)
@@ -180,7 +180,7 @@ func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 		s.Wills.Release(reg.name)
 		resumes := reg.conn != nil && !reg.conn.CleanStart
 		if w := s.Migrator.Connect(reg.name, owner, resumes, func(err error) { s.arrived(reg, err) }); w != nil {
-			s.await(reg, w, c.Volatile)
+			s.await(reg, w, c.Volatile, a.Latest)
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/cluster/forward/members"
+	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/lease"
 	"github.com/lunemq/lunemq/cluster/handover/migrator"
 	"github.com/lunemq/lunemq/cluster/handover/recovery"
@@ -35,13 +36,14 @@ func (reg *registration) abandoned() bool {
 }
 
 // await decides what happens if the owner of a session does not answer, see the package's documentation. volatile says
-// that the session ends with its connection.
-func (s *Sessions) await(reg *registration, w *migrator.Wait, volatile bool) {
+// that the session ends with its connection. latest is ownership.Admit.Latest.
+func (s *Sessions) await(reg *registration, w *migrator.Wait, volatile bool, latest gossip.Stamp) {
 	w.Follow()
 	p := w.Progress()
+	volatile = s.endsWithConnection(reg, p.Owner, volatile, latest)
 	discards := (volatile || reg.conn != nil && reg.conn.CleanStart) && !p.HoldsShared
 	again := func(d time.Duration) {
-		time.AfterFunc(d, func() { s.Node.Go(func() { s.await(reg, w, volatile) }) })
+		time.AfterFunc(d, func() { s.Node.Go(func() { s.await(reg, w, volatile, latest) }) })
 	}
 	_, member := s.Node.Directory.View().Member(p.Owner)
 	switch left := time.Until(s.deadline(reg, p, discards)); {
@@ -62,9 +64,6 @@ func (s *Sessions) await(reg *registration, w *migrator.Wait, volatile bool) {
 			switch {
 			case !discards:
 				err = s.refusal(reg, p)
-			case volatile && s.persistent(reg.name): // its record has arrived during the wait
-				s.await(reg, w, false)
-				return
 			case s.willWaits(reg, p.Owner):
 			case volatile || s.Recovery.CheckQuorum(p.Owner, !s.Lease.Required()) == nil:
 				w.Bypass(p.Owner, volatile, func() { reg.discarded, reg.bypassed, reg.volatile = true, true, volatile })
@@ -80,10 +79,17 @@ func (s *Sessions) await(reg *registration, w *migrator.Wait, volatile bool) {
 	}
 }
 
-// persistent reports whether this node knows a persistent session of a client.
-func (s *Sessions) persistent(name string) bool {
-	c := s.Table.Lookup(name)
-	return c.Established()
+// endsWithConnection corrects the argument volatile of await by an ownership record that has arrived since. It requests the latest one if
+// that is overdue.
+func (s *Sessions) endsWithConnection(reg *registration, owner membership.Node, volatile bool, latest gossip.Stamp) bool {
+	s.Table.Lock()
+	defer s.Table.Unlock()
+	c := s.Table.Unshadowed(reg.name)
+	outdated := c.Stamp.Compare(latest) < 0
+	if outdated && time.Since(reg.began) >= Interval {
+		s.Table.RequestMissing(time.Now())
+	}
+	return !c.Established() && (volatile || c.Volatile && c.Node == owner && !outdated)
 }
 
 var errNoWill = errors.New("no will of the client is waiting")

@@ -129,15 +129,6 @@ func (w *Wills) watch(changes []gossip.Change) {
 	}
 }
 
-// refresh asks the other nodes for the records that this one lacks, at most ten times per second.
-func (w *Wills) refresh(now time.Time) {
-	if now.Sub(w.refreshed) >= 100*time.Millisecond {
-		w.refreshed = now
-		w.table.Refresh()
-		w.node.Wake()
-	}
-}
-
 // Release publishes the held wills of a client ahead of its next connection.
 func (w *Wills) Release(name string) {
 	w.table.Lock()

@@ -36,8 +36,7 @@ type Wills struct {
 	counts sync.Map // of *counts, by mountpoint
 
 	// Guarded by the table's lock:
-	held      held
-	refreshed time.Time
+	held held
 }
 
 // counts has the number of published wills of a mountpoint, and how many of them Flush has waited for.
@@ -117,7 +116,7 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 		pending.memory = w.memory.Hold(ledger.Mountpoint(pending.key.Mountpoint))
 		pending.memory.Charge(int64(pending.size())) // Admit limits them
 		w.held.add(pending)
-		w.refresh(pending.at)
+		w.table.RequestMissing(pending.at)
 	}
 	discard := superseded || w.outdated(pending)
 	w.table.Unlock()
