@@ -32,6 +32,15 @@ func anonymousSetting(cfg *conf.Result, l broker.LoginPolicy) string {
 	return ""
 }
 
+// openMountpoint describes anonymousSetting for a caller that does not know the tenants, or returns "".
+func openMountpoint(cfg *conf.Result, l broker.LoginPolicy) string {
+	setting := anonymousSetting(cfg, l)
+	if setting == "" || broker.Core(cfg).Compatibility == "vernemq" { // there it is common, and tenants are not
+		return ""
+	}
+	return setting + " admits anybody to the mountpoint " + l.Mountpoint + ", even if it is a tenant"
+}
+
 // sharing describes the login sources that a listener shares with other mountpoints, or returns "".
 func sharing(l broker.LoginPolicy) string {
 	shared := slices.DeleteFunc(slices.Clone(l.AuthPlugins), func(name string) bool { return name == "users" })
@@ -119,8 +128,8 @@ func (*plugin) Warnings(cfg *conf.Result) (list []conf.Problem) {
 		if text := sharing(l); text != "" {
 			warn("listener."+l.Listener+".auth_plugins", text, sharingRemedy)
 		}
-		if setting := anonymousSetting(cfg, l); setting != "" && broker.Core(cfg).Compatibility != "vernemq" { // there it is common, and tenants are not
-			warn("listener."+l.Listener+".mountpoint", setting+" admits anybody to the mountpoint "+l.Mountpoint+", even if it is a tenant", anonymousRemedy)
+		if text := openMountpoint(cfg, l); text != "" {
+			warn("listener."+l.Listener+".mountpoint", text, anonymousRemedy)
 		}
 	}
 	return list
@@ -150,7 +159,11 @@ func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.F
 		if text := cas[l.Listener]; text != "" {
 			warn(text, caRemedy)
 		}
-		if setting := anonymousSetting(cfg, l); setting != "" && host != nil { // otherwise Warnings has it
+		if host == nil {
+			if text := openMountpoint(cfg, l); text != "" {
+				warn(text, anonymousRemedy)
+			}
+		} else if setting := anonymousSetting(cfg, l); setting != "" {
 			warn(setting+" admits anybody to the tenant "+l.Mountpoint, anonymousRemedy)
 		}
 	}

@@ -296,3 +296,13 @@ func TestMaxMemory(t *testing.T) {
 		}
 	})
 }
+
+// TestDoctorWithoutBroker: lunemq doctor reports anonymous clients in a mountpoint, as lunemq check does.
+func TestDoctorWithoutBroker(t *testing.T) {
+	simulate(t, "", func(t *testing.T, b *brokertest.Broker) {
+		found := tenant.Plugin().(broker.Examiner).Examine(t.Context(), b.Host.Config())
+		if got := fmt.Sprint(found); !strings.Contains(got, "allow_anonymous admits anybody to the mountpoint acme") {
+			t.Errorf("got %s", got)
+		}
+	})
+}
