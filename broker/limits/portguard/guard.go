@@ -58,6 +58,13 @@ func HTTPLimits(memory int64) Limits {
 // silent connections would evict a good one before its request is read.
 const grace = 10 * time.Millisecond
 
+// The waits for grace also hold up the connections of other groups, in the kernel's backlog. So a group gets no grace while it floods: it has lost
+// floodRounds times Limits.Evictable connections, none of which was older than floodAge or followed a pause of that length.
+const (
+	floodRounds = 4
+	floodAge    = 10 * grace
+)
+
 // Guard enforces Limits for one port. Safe for concurrent use.
 type Guard struct {
 	evicted func(peer net.Addr)
@@ -85,6 +92,26 @@ type group struct {
 	addresses []netip.Prefix              // added to Guard.known, the oldest first
 	protected int                         // the owner's protected connections
 	turns     timeslice.Group
+	churn     int       // see floodRounds
+	churnedAt time.Time // of the last eviction
+}
+
+// floods reports whether a group holds up the connections of another owner.
+func (g *Guard) floods(p *group) bool {
+	others := len(g.owners)
+	if p != &g.strangers {
+		others--
+	}
+	return others > 0 && p.churn > floodRounds*g.limits.Evictable && time.Since(p.churnedAt) <= floodAge
+}
+
+// noteEviction counts the eviction of an entry for floods.
+func (g *group) noteEviction(e *Entry) {
+	now := time.Now()
+	if now.Sub(e.since) > floodAge || now.Sub(g.churnedAt) > floodAge {
+		g.churn = 0
+	}
+	g.churn, g.churnedAt = g.churn+1, now
 }
 
 // New returns a guard. evicted, which may be nil, is called for each connection that was closed to
@@ -126,12 +153,13 @@ func (g *Guard) Add(c net.Conn) *Entry {
 	defer g.mu.Unlock()
 	for g.full(fd) {
 		v := g.largest().victim()
-		if wait := grace - time.Since(v.since); wait > 0 {
+		if wait := grace - time.Since(v.since); wait > 0 && !g.floods(v.group) {
 			g.mu.Unlock()
 			time.Sleep(wait)
 			g.mu.Lock()
 			continue
 		}
+		v.group.noteEviction(v)
 		v.remove()
 		close(v.evicted)
 		g.mu.Unlock()

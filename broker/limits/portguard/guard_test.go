@@ -169,3 +169,28 @@ func TestGuard_FloodFromManyAddresses(t *testing.T) {
 		})
 	}
 }
+
+// TestGuard_FloodDelaysNoOwner: a flood is slowed down only while that holds up nobody else, and a short burst keeps its grace.
+func TestGuard_FloodDelaysNoOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const places = 10
+		g := New(Limits{Evictable: places, Protected: 8}, nil)
+		expect := func(connections int, least, most time.Duration) {
+			t.Helper()
+			began := time.Now()
+			flood(g, connections, "10.1.0.1", 0)
+			if took := time.Since(began); took < least || took > most {
+				t.Errorf("%d connections took %v", connections, took)
+			}
+			<-time.After(time.Second)
+		}
+		expect(100*places, 99*grace, 100*grace)
+		g.Add(&fake{from: "10.0.0.1"}).ProtectFor("beta")
+		next := g.Add(&fake{from: "10.0.0.1"})
+		expect(100*places, grace, (floodRounds+2)*grace)
+		expect(3*places, 2*grace, 3*grace)
+		if next.Evicted() {
+			t.Error("the owner has lost a connection")
+		}
+	})
+}
