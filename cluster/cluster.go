@@ -97,8 +97,8 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	if c.members, err = members.New(links); err != nil {
 		return nil, err
 	}
-	c.records = records.New(n, c.members)
-	links.Ping, links.CatchUp = c.records.Ping, c.records.AskToCatchUp
+	c.records = records.New(n, c.table, c.members)
+	links.Ping, links.CatchUp, c.table.AwaitPeers = c.records.Ping, c.records.AskToCatchUp, c.records.AwaitPeers
 	if c.lease, err = lease.New(n, c.table, c.members, c.calls); err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
@@ -99,6 +100,32 @@ func TestTenants_GossipWaitsForTheStore(t *testing.T) {
 			scenario.Converge(x)
 		})
 	}
+}
+
+// TestTenants_GossipDoesNotFillSocketBuffers: the kernel would take 32 MB for a slow node, and all other traffic would wait behind that.
+func TestTenants_GossipDoesNotFillSocketBuffers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, beta := twoTenantsWith(t, clustertest.Options{DiskLatency: time.Millisecond, SocketBuffer: 32 << 20})
+		x.Node(2).LimitDisk(8 << 20)
+		var flood sync.WaitGroup
+		flood.Go(func() { overwriteRetained(acme.pub, "r/") })
+		var longest time.Duration
+		for range 10 {
+			scenario.Sleep(500 * time.Millisecond)
+			began := time.Now()
+			scenario.PublishEach(t, beta.pub, "m")
+			beta.sub.Take()
+			longest = max(longest, time.Since(began))
+		}
+		if longest > time.Second {
+			t.Errorf("the other tenant has waited for %v", longest)
+		}
+		x.Node(2).LimitDisk(0)
+		flood.Wait()
+		if scenario.Sleep(time.Minute); x.Node(1).Tenants.Of("acme").CommitLoad() != 0 {
+			t.Error("the tenant stays charged")
+		}
+	})
 }
 
 // TestTenants_GossipToAStalledStore: new links add nothing to the backlog, and the tenant does not stay paused at its own node.

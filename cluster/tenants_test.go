@@ -41,12 +41,16 @@ func twoTenants(t *testing.T, set ...string) (x *clustertest.Nodes, acme, beta t
 }
 
 func twoTenantsOnDisks(t *testing.T, latency time.Duration, set ...string) (x *clustertest.Nodes, acme, beta tenantPair) {
-	x = clustertest.Open(t, 2, clustertest.Options{Log: slog.New(slog.DiscardHandler), Set: append(set, "plugins.by_prefix=on", "allow_anonymous=off"),
-		DiskLatency: latency,
-		Plugins:     func() []broker.Plugin { return []broker.Plugin{brokertest.Hooks("by_prefix", byPrefix{})} },
-		Break: func(b *core.Broker) {
-			b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
-		}})
+	return twoTenantsWith(t, clustertest.Options{Set: set, DiskLatency: latency})
+}
+
+func twoTenantsWith(t *testing.T, o clustertest.Options) (x *clustertest.Nodes, acme, beta tenantPair) {
+	o.Log, o.Set = slog.New(slog.DiscardHandler), append(o.Set, "plugins.by_prefix=on", "allow_anonymous=off")
+	o.Plugins = func() []broker.Plugin { return []broker.Plugin{brokertest.Hooks("by_prefix", byPrefix{})} }
+	o.Break = func(b *core.Broker) {
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
+	}
+	x = clustertest.Open(t, 2, o)
 	connect := func(tenant string) (p tenantPair) {
 		p.sub, _ = x.Node(2).Connect(scenario.Persistent(tenant + "-c"))
 		p.sub.Subscribe(mqtt.ExactlyOnce, "a")

@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,8 @@ type Options struct {
 	// Latency is how long a write is under way at most; Seed chooses each time.
 	Latency time.Duration
 	Seed    uint64
+	// SocketBuffer is the number of bytes that a connection between nodes holds unread. 0 = 64 kB.
+	SocketBuffer int
 	// DiskLatency is how long a commit takes at most. A kill loses the commits in progress. 0 = they take no time.
 	DiskLatency time.Duration
 	// ReplicaCount is the number of machines that have the store of a node. Kill then loses one with its disk, if the
@@ -107,6 +110,7 @@ func Start(t testing.TB, n int, set ...string) *Nodes {
 func Open(t testing.TB, n int, o Options) *Nodes {
 	t.Helper()
 	x := &Nodes{t: t, o: o, book: memory.NewBook(10 * time.Second), net: simnet.New(o.Seed, o.Latency)}
+	x.net.Window = cmp.Or(o.SocketBuffer, x.net.Window)
 	for i := range n {
 		node := &Node{nodes: x, Name: fmt.Sprintf("node%d@127.0.0.1", i+1), disk: newDisk(t, o.ReplicaCount),
 			address: netip.AddrFrom4([4]byte{127, 0, 1, byte(i + 1)})}

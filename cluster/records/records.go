@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/cluster/forward/members"
+	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/internal/local"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/call"
@@ -22,6 +24,8 @@ const (
 	linkWait = 5 * time.Second
 	// catchUpLimit is how long a node tries to catch up when another one asks it to. Messages must also reach one whose disk has stalled.
 	catchUpLimit = 3 * time.Second
+	// storeLimit is how long AwaitPeers waits for a peer whose disk has stalled.
+	storeLimit = 5 * time.Second
 	// linkPoll is the time between two attempts while a link is expected.
 	linkPoll = 50 * time.Millisecond
 	// alarmAfter is the time without a quorum after which a running node raises the alarm.
@@ -41,7 +45,7 @@ type Records struct {
 }
 
 // New makes the node answer other members.
-func New(n *local.Node, m *members.Members) *Records {
+func New(n *local.Node, t *table.Table, m *members.Members) *Records {
 	r := &Records{node: n, members: m}
 	r.calls = call.New(call.Config{Self: n.Self, Context: n.Context, Go: n.Go,
 		Send: func(to membership.Node, frame []byte) bool { return m.Peer(to).Send(link.Records, frame) }})
@@ -55,6 +59,7 @@ func New(n *local.Node, m *members.Members) *Records {
 		}
 		return r.sync.Serve(ctx, n.NameOf(from), request, w)
 	})
+	r.calls.Handle(call.Ping, func(ctx context.Context, _ membership.Node, _ []byte, _ io.Writer) error { return t.Sync(ctx) })
 	r.calls.Handle(call.CatchUp, func(ctx context.Context, _ membership.Node, machine []byte, _ io.Writer) error {
 		ctx, cancel := context.WithTimeout(ctx, catchUpLimit)
 		defer cancel()
@@ -78,6 +83,14 @@ func (r *Records) Severed(n membership.Node) { r.calls.Severed(n) }
 
 // Ping implements peer.Links.Ping.
 func (r *Records) Ping(to membership.Node) { _ = r.calls.Call(r.node.Context, to, call.Ping, nil, nil) }
+
+// AwaitPeers implements table.Table.AwaitPeers.
+func (r *Records) AwaitPeers() error {
+	ctx, cancel := context.WithTimeout(r.node.Context, storeLimit)
+	defer cancel()
+	linked := slices.DeleteFunc(slices.Sorted(maps.Keys(r.members.Peers())), func(n membership.Node) bool { return !r.members.Linked(n) })
+	return errors.Join(call.Each(linked, func(to membership.Node) error { return r.calls.Call(ctx, to, call.Ping, []byte("sync"), nil) })...)
+}
 
 // AskToCatchUp implements peer.Links.CatchUp.
 func (r *Records) AskToCatchUp(to membership.Node) {

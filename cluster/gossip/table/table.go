@@ -42,6 +42,10 @@ type Table struct {
 	*gossip.Table
 	node *local.Node
 
+	// AwaitPeers returns when all linked peers have stored what their links have taken, or with an error if one has failed or stalled. It
+	// is set before the node starts, and called without the lock.
+	AwaitPeers func() error
+
 	// Set before the node starts:
 	sources  []Source
 	watchers []func([]gossip.Change)
@@ -69,7 +73,7 @@ func Open(n *local.Node) (*Table, error) {
 	}
 	disk.cached = func(writer membership.Node) bool { return writer != n.Self && n.HasReplicas(writer) }
 	if n.MemoryPool != nil {
-		disk.unsent = unsent{n.Self, n.Registry.Tenants, map[gossip.Log][]unsentRecord{}}
+		disk.unsent = unsent{self: n.Self, tenants: n.Registry.Tenants, logs: map[gossip.Log][]unsentRecord{}, taken: costs{}}
 		disk.unstored = newUnstored(n.Self, n.Registry.Tenants)
 		disk.meter = meter{n.MemoryPool("cluster_records", 2).Replicated(), n.MemoryPool("cluster_tombstones", 8).Replicated()}
 		for l := range disk.Logs() {

@@ -1,6 +1,8 @@
 package table
 
 import (
+	"time"
+
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -13,6 +15,10 @@ type unsent struct {
 	self    membership.Node
 	tenants *tenancy.Accounts
 	logs    map[gossip.Log][]unsentRecord // oldest first
+
+	// What the links have taken since the last call of chargeTaken:
+	taken      costs
+	takenBytes int64
 }
 
 type unsentRecord struct {
@@ -31,14 +37,47 @@ func (u *unsent) add(l gossip.Log, x *gossip.Record) {
 
 // ReleaseSent lets tenants continue whose records have been passed to the links. Call it after Outgoing.
 func (t *Table) ReleaseSent() {
-	logs := t.disk.unsent.logs
-	for l, list := range logs {
+	u := &t.disk.unsent
+	for l, list := range u.logs {
 		for sent := t.Streamed(l); len(list) > 0 && (list[0].seq <= sent || t.closed); list = list[1:] {
-			list[0].account.Uncommitted.Add(-list[0].bytes)
+			x := list[0]
+			u.taken[x.account] += x.bytes
+			u.takenBytes += x.bytes
+			if u.takenBytes >= confirmBytes {
+				t.chargeTaken()
+			}
+			x.account.Uncommitted.Add(-x.bytes)
 		}
-		logs[l] = list
+		u.logs[l] = list
 		if len(list) == 0 {
-			delete(logs, l)
+			delete(u.logs, l)
 		}
 	}
+}
+
+const (
+	// confirmBytes is the size of the records of tenants after which the peers are asked to confirm that they have stored them.
+	confirmBytes = 256 << 10
+	// takenFactor leaves a tenant about a megabyte of unconfirmed records. The requests and commits of all tenants wait behind those.
+	takenFactor = 4
+)
+
+// chargeTaken counts the records that the links have taken like a commit, which ends when all peers have stored them. A slow peer does not
+// fill its link in time: socket buffers can grow to tens of megabytes.
+func (t *Table) chargeTaken() {
+	u, began := &t.disk.unsent, time.Now()
+	taken := u.taken
+	u.taken, u.takenBytes = costs{}, 0
+	for a, bytes := range taken {
+		a.Surcharge.Add(takenFactor * bytes)
+	}
+	t.node.Go(func() {
+		stored := t.AwaitPeers() == nil
+		for a, bytes := range taken {
+			if stored { // a peer that has failed gains nothing from a rest
+				a.Rest(takenFactor*bytes, began)
+			}
+			a.Surcharge.Add(-takenFactor * bytes)
+		}
+	})
 }

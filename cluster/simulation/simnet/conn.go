@@ -11,9 +11,6 @@ import (
 	"time"
 )
 
-// window is the number of unread bytes at which a writer waits.
-const window = 64 << 10
-
 // segment is the data of one write, or the end of the input.
 type segment struct {
 	at   time.Time // of its arrival; zero while its route is cut
@@ -132,7 +129,7 @@ func (c *Conn) take(p []byte) (n int) {
 			c.input = c.input[1:]
 		}
 	}
-	if c.buffered >= window {
+	if c.buffered >= c.host.net.Window {
 		c.peer.wake()
 	}
 	c.buffered -= n
@@ -151,7 +148,7 @@ func (c *Conn) Write(p []byte) (n int, err error) {
 		if end.end == io.EOF && !c.peer.closed { // half-closed
 			end = segment{}
 		}
-		switch room := window - c.peer.buffered; {
+		switch room := c.host.net.Window - c.peer.buffered; {
 		case c.writeClosed || end.arrived():
 			return n, syscall.EPIPE
 		case room > 0:

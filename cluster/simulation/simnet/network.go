@@ -13,6 +13,9 @@ import (
 
 // Network connects hosts. Safe for concurrent use; its lock guards all its hosts, listeners and connections.
 type Network struct {
+	// Window is the number of unread bytes at which a writer waits. It may be changed before the first connection.
+	Window int
+
 	latency time.Duration
 
 	mu        sync.Mutex
@@ -53,7 +56,7 @@ func (r Route) patterns() []Route {
 
 // New returns a network in which each write takes up to latency.
 func New(seed uint64, latency time.Duration) *Network {
-	return &Network{latency: latency, rand: rand.New(rand.NewPCG(seed, 0)), listeners: map[netip.AddrPort]*listener{},
+	return &Network{Window: 64 << 10, latency: latency, rand: rand.New(rand.NewPCG(seed, 0)), listeners: map[netip.AddrPort]*listener{},
 		cuts: map[Route]int{}, delays: map[Route]time.Duration{}}
 }
 

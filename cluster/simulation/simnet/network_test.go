@@ -88,7 +88,7 @@ func TestHost_CloseEndsItsSockets(t *testing.T) {
 	connected(t, func(t *testing.T, n *Network, process *Host, near, far net.Conn) {
 		_, _ = io.WriteString(far, "last words")
 		time.AfterFunc(time.Second, process.Close)
-		if k, err := near.Write(make([]byte, 2*window)); k != window || !errors.Is(err, syscall.EPIPE) {
+		if k, err := near.Write(make([]byte, 2*n.Window)); k != n.Window || !errors.Is(err, syscall.EPIPE) {
 			t.Errorf("a write to a process that never reads: %d bytes, %v", k, err)
 		}
 		expect(t, near, "last words", nil)

@@ -17,7 +17,7 @@ type Method byte
 
 // The methods, with the package that handles each.
 const (
-	Ping      Method = iota // needs no handler, and only returns
+	Ping      Method = iota // records; with an empty request it needs no handler, and only returns
 	Queue                   // migrator
 	Line                    // recovery
 	Reach                   // recovery
@@ -263,7 +263,7 @@ type answer struct {
 }
 
 func (c *Calls) serve(k key, m Method, request []byte) {
-	if m == Ping {
+	if m == Ping && len(request) == 0 {
 		c.send(k, end, nil)
 		return
 	}
