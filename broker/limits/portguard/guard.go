@@ -54,7 +54,7 @@ func HTTPLimits(memory int64) Limits {
 	return l
 }
 
-// grace is the least time that a connection gets before it is evicted. Without it, a backlog of
+// grace is the least time that a connection gets before it is evicted, unless its group floods. Without it, a backlog of
 // silent connections would evict a good one before its request is read.
 const grace = 10 * time.Millisecond
 
@@ -96,13 +96,18 @@ type group struct {
 	churnedAt time.Time // of the last eviction
 }
 
-// floods reports whether a group holds up the connections of another owner.
+// floods reports whether a group holds up the connections of others that it can be told from. Behind a proxy all have one address, and
+// a port without named owners has nobody to prefer to a new peer.
 func (g *Guard) floods(p *group) bool {
-	others := len(g.owners)
-	if p != &g.strangers {
-		others--
+	if p.churn <= floodRounds*g.limits.Evictable || time.Since(p.churnedAt) > floodAge {
+		return false
 	}
-	return others > 0 && p.churn > floodRounds*g.limits.Evictable && time.Since(p.churnedAt) <= floodAge
+	for _, other := range g.known {
+		if other.owner != p.owner {
+			return true
+		}
+	}
+	return false
 }
 
 // noteEviction counts the eviction of an entry for floods.

@@ -194,3 +194,24 @@ func TestGuard_FloodDelaysNoOwner(t *testing.T) {
 		}
 	})
 }
+
+// TestGuard_FloodKeepsGrace: without the grace, good connections from the addresses of a flood would be evicted unread.
+func TestGuard_FloodKeepsGrace(t *testing.T) {
+	for name, owners := range map[string]map[string][]string{
+		"behind a proxy": {"10.1.0.1": {"acme", "beta"}},
+		"cluster port":   {"10.0.0.1": {""}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := New(Limits{Evictable: 10, Protected: 8}, nil)
+			for address, names := range owners {
+				for _, owner := range names {
+					g.Add(&fake{from: address}).ProtectFor(owner)
+				}
+			}
+			began := time.Now()
+			if flood(g, 1000, "10.1.0.1", 0); time.Since(began) < 99*grace {
+				t.Errorf("%s: the flood took only %v", name, time.Since(began))
+			}
+		})
+	}
+}
