@@ -85,11 +85,11 @@ func (r *Records) Severed(n membership.Node) { r.calls.Severed(n) }
 func (r *Records) Ping(to membership.Node) { _ = r.calls.Call(r.node.Context, to, call.Ping, nil, nil) }
 
 // AwaitPeers implements table.Table.AwaitPeers.
-func (r *Records) AwaitPeers() error {
+func (r *Records) AwaitPeers() {
 	ctx, cancel := context.WithTimeout(r.node.Context, storeLimit)
 	defer cancel()
 	linked := slices.DeleteFunc(slices.Sorted(maps.Keys(r.members.Peers())), func(n membership.Node) bool { return !r.members.Linked(n) })
-	return errors.Join(call.Each(linked, func(to membership.Node) error { return r.calls.Call(ctx, to, call.Ping, []byte("sync"), nil) })...)
+	call.Each(linked, func(to membership.Node) error { return r.calls.Call(ctx, to, call.Ping, []byte("sync"), nil) })
 }
 
 // AskToCatchUp implements peer.Links.CatchUp.

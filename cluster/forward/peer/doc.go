@@ -7,7 +7,7 @@
 // Gossip comes first, then frames of Peer.Send, then messages. So a node knows a subscription before it gets a request
 // that depends on it, and has a retained message before its subscribers get the same message. Messages begin when the
 // other side has sent Open, which it does once its table is current. Tenants pause if their gossip displaces the rest (congestion.go).
-// The receiver reads their gossip no faster than it stores it, and they write little more than it has confirmed (package table).
+// The receiver reads their gossip no faster than it stores it, and they also wait for its confirmations (package table).
 //
 // A peer that was frozen or cut off must not serve its backlog to clients whose rights were revoked meanwhile. So on a new link, and if it
 // is silent after a change of the shared records, it gets only gossip and these records until it has caught up (catchup.go).

@@ -42,9 +42,9 @@ type Table struct {
 	*gossip.Table
 	node *local.Node
 
-	// AwaitPeers returns when all linked peers have stored what their links have taken, or with an error if one has failed or stalled. It
-	// is set before the node starts, and called without the lock.
-	AwaitPeers func() error
+	// AwaitPeers returns when all linked peers have stored what their links have taken, after a time limit, or when this node stops.
+	// It is set before the node starts, and called without the lock.
+	AwaitPeers func()
 
 	// Set before the node starts:
 	sources  []Source

@@ -1,8 +1,6 @@
 package table
 
 import (
-	"time"
-
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -62,22 +60,19 @@ const (
 	takenFactor = 4
 )
 
-// chargeTaken counts the records that the links have taken like a commit, which ends when all peers have stored them. A slow peer does not
-// fill its link in time: socket buffers can grow to tens of megabytes.
+// chargeTaken counts the records that the links have taken until all peers have stored them. A slow peer does not fill its link in time:
+// socket buffers can grow to tens of megabytes. There is no tenancy.Account.Rest, which would take the latency of the network for a slow store.
 func (t *Table) chargeTaken() {
-	u, began := &t.disk.unsent, time.Now()
+	u := &t.disk.unsent
 	taken := u.taken
 	u.taken, u.takenBytes = costs{}, 0
 	for a, bytes := range taken {
 		a.Surcharge.Add(takenFactor * bytes)
 	}
-	t.node.Go(func() {
-		stored := t.AwaitPeers() == nil
+	go func() { // also after the stop, unlike Node.Go: the accounts outlive a node that has failed over
+		t.AwaitPeers()
 		for a, bytes := range taken {
-			if stored { // a peer that has failed gains nothing from a rest
-				a.Rest(takenFactor*bytes, began)
-			}
 			a.Surcharge.Add(-takenFactor * bytes)
 		}
-	})
+	}()
 }
