@@ -19,7 +19,8 @@ type check struct {
 var checks = []check{
 	{"ready", "lmqReady", "", "1:1", "ready", "Critical unless the broker serves clients."},
 	{"alarms", "lmqWorstSeverity", "0:2", "0:3", "severity", "Follows the severity of the worst alarm; lunemq-admin alarm show lists the alarms."},
-	{"connections", "lmqLimitConnectionsUsed", "", "", "connections", "Client connections, for graphs."},
+	{"connections", "lmqLimitConnectionsUsed", "", "0:", "connections",
+		"Client connections, for graphs. Without a threshold, check_snmp would also report OK for an agent that has no such object."},
 }
 
 // instance returns the OID of a scalar.
