@@ -81,8 +81,8 @@ func (h *Host) TenantUsage(mountpoint string) core.TenantUsage {
 	return h.broker.core.TenantUsage(mountpoint)
 }
 
-// TimeSlice returns the group for the connections to servers that a tenant may control. The mountpoint must be from the
-// configuration, and need not be a tenant yet. The default mountpoint gets nil, which limits nothing.
+// TimeSlice returns the group for work whose amount a tenant may control, such as reading from its servers. The mountpoint must be a
+// tenant or from the configuration. The default mountpoint gets nil, which limits nothing.
 func (h *Host) TimeSlice(mountpoint string) *timeslice.Group {
 	if mountpoint == "" {
 		return nil

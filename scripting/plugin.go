@@ -117,7 +117,8 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		Resources: p.resources, HookErrors: &host.Metrics.HookErrors, Host: libraries, CacheDir: compiledDir(cfg),
 		Changed: host.HooksChanged, AwaitChain: host.AwaitHooks, Replaced: func() { host.ForgetRefusals() },
 		Spans: host.Spans(), Notifications: host.TenantPool("script_notifications", 16), Calls: p.tenants.callPool(host),
-		States: host.TenantPool("script_states", 8), Instances: host.TenantPool("script_instances", 8), SetAside: host.Ledger().SetAside})
+		States: host.TenantPool("script_states", 8), Instances: host.TenantPool("script_instances", 8), SetAside: host.Ledger().SetAside,
+		TimeSlice: host.TimeSlice})
 	if err != nil {
 		libraries.Close()
 		return err

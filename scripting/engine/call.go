@@ -83,6 +83,12 @@ func (v *version) begin(ctx context.Context, in *instance, by resources.Caller) 
 			ctx = lualib.WithMountpoint(ctx, mountpoint)
 		}
 	}
+	if v.onWorkers.Load() { // hundreds of calls may compute at once, and every other goroutine would wait for each of them
+		limits.Slice = &v.engine.commonSlice
+		if slice := v.engine.deps.TimeSlice; by.Tenant && slice != nil {
+			limits.Slice = slice(mountpoint)
+		}
+	}
 	in.Port().Caller = by
 	in.Begin(ctx, limits)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/timeslice"
 	"github.com/lunemq/lunemq/conf/filewatch"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
@@ -39,6 +40,8 @@ type Deps struct {
 	Notifications, Calls fair.Pool
 	// States is the memory of the states that calls for tenants create, and Instances what they leave in WebAssembly instances.
 	States, Instances fair.Pool
+	// TimeSlice returns the time slice for the long calls of a tenant. With nil they share that of other mountpoints.
+	TimeSlice func(mountpoint string) *timeslice.Group
 	// SetAside is ledger.Ledger.SetAside, for loaded scripts and their uncharged states. It may be nil.
 	SetAside func(bytes int64)
 	// Inline makes the engine call observing hooks synchronously, even for scripts that may block. Timers are then
@@ -67,6 +70,8 @@ type Engine struct {
 	core
 	// sharedMemory limits the memory that all calls in progress use together.
 	sharedMemory *sandbox.Memory
+	// commonSlice is Deps.TimeSlice for all mountpoints that are not tenants.
+	commonSlice timeslice.Group
 
 	cfg       atomic.Pointer[Config]
 	observers observers

@@ -1039,6 +1039,24 @@ var floods = []resource{
 		}
 		return !refused(100, func(int) error { return x.do("session/show") })
 	}},
+	{name: "long script calls", outside: true, script: `hooks = {auth_on_publish = function(m) if m.topic == "trim" then m.payload:gsub("%s+$", "") end end}`,
+		exhaust: func(x *tenant) bool {
+			payload, end := []byte(strings.Repeat(" ", 1500)+"x"), time.Now().Add(15*time.Second)
+			var clients []peer
+			for range 600 {
+				clients = append(clients, x.client())
+			}
+			var all sync.WaitGroup
+			for _, c := range clients {
+				all.Go(func() {
+					for time.Now().Before(end) {
+						_ = c.publish("trim", payload, false) // it may time out
+					}
+				})
+			}
+			all.Wait()
+			return true
+		}, set: []string{"script.max_states=600"}},
 	{name: "script calls", script: `hooks = {auth_on_publish = function(m) if m.topic == "json" then json.decode(m.payload) end end}`,
 		exhaust: func(x *tenant) bool {
 			payload := []byte("[" + strings.Repeat(`{"a":1},`, 30_000) + "1]")

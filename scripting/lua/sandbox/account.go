@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/timeslice"
 )
 
 // Limits has the limits of one call. Zero fields are unlimited.
@@ -14,6 +16,8 @@ type Limits struct {
 	Memory       int64 // bytes of Lua values that the call has created and still holds
 	// Shared limits the memory of all calls in progress that have the same value. nil = no limit.
 	Shared *Memory
+	// Slice is the time slice that a long call of Lua shares with others. nil = it runs like any goroutine.
+	Slice *timeslice.Group
 }
 
 // Memory is the memory that several calls in progress may use together, beyond the first bytes of
@@ -112,6 +116,9 @@ func (e *LimitError) Error() string {
 // quantum is the number of instructions between two checks of the time.
 const quantum = 64
 
+// turn is the number of instructions between two waits for Limits.Slice. They take a fraction of a millisecond.
+const turn = 256 * quantum
+
 // account is the budget of the current call. gopher-lua calls Done before each instruction, which
 // counts it. After a breach Done returns a closed channel, so that this and every later instruction
 // raises an error. A pcall therefore cannot continue the script. Owned by the caller of the State.
@@ -203,6 +210,9 @@ func (a *account) Done() <-chan struct{} {
 func (a *account) checkLimits() <-chan struct{} {
 	if a.breach == NoBreach {
 		a.left -= quantum
+		if a.limits.Slice != nil && (a.limits.Instructions-a.left)&(turn-1) == 0 {
+			a.limits.Slice.Wait(nil)
+		}
 		switch {
 		case a.left < 0:
 			a.breach = InstructionBreach
