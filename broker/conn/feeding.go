@@ -507,7 +507,7 @@ func (c *Conn) decideFed(ctx context.Context, page []FeedMessage, qos mqtt.QoS) 
 			continue
 		}
 		v, as := c.srv.MayDeliver(context.Background(), chain,
-			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic)})
+			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic), MayRetry: true})
 		offers[i].verdict = (session.Verdict{Drop: v.Decision == hook.Deny, Message: as})
 		if v.Decision == hook.Deny && !c.info.Ended() {
 			c.recordDeliveryDrop(m.Message.Topic, v)

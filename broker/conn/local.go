@@ -451,6 +451,9 @@ func (c *Local) Deliver(ctx context.Context, name string, m *mqtt.Message) (*mqt
 		if v.Decision != hook.Deny {
 			return cmp.Or(changed, m), nil
 		}
+		if v.Outage != 0 {
+			return nil, &Refusal{Cause: Unavailable, Text: "a plugin failed in on_deliver; try again"}
+		}
 	}
 	return nil, &Refusal{Cause: Forbidden, Text: "receiving this message is not authorized"}
 }

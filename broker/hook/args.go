@@ -327,6 +327,9 @@ type Deliver struct {
 	QoS     mqtt.QoS
 	Retain  bool
 	Record  Recorder
+	// MayRetry is set if the message stays queued during the call, and the verdict is ignored once the client has ended. So a plugin
+	// that fails may wait in Client.WaitContext and try again.
+	MayRetry bool
 
 	rewriter *rewriter // of the plugin that is being asked; may be nil
 }

@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/retry"
 )
 
 // Hooks is the engine as a member of the broker's hook chain.
@@ -49,7 +51,7 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 		if a == nil && !reserved {
 			leave, err := h.engine.reserve(ctx, t, &v, fill)
 			if err != nil {
-				return t.failed(errNoMemory)
+				return h.engine.failed(t, errNoMemory)
 			}
 			defer leave()
 			reserved = true
@@ -71,7 +73,7 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 			err = a.read(&t.Webhook, &v)
 		}
 		if err != nil {
-			v.Answer = schema.Answer{Verdict: t.failed(err)}
+			v.Answer = schema.Answer{Verdict: h.engine.failed(t, err)}
 		}
 		finish(err)
 		h.engine.reportSpan(t, &v, call.Began, err)
@@ -154,7 +156,7 @@ func compose[Q hook.Request[Q, R], R any](h *Hooks, ctx context.Context, name st
 	answers := hook.NewAnswers(q)
 	v := h.ask(ctx, name, func(v *schema.Values) { fill(v, answers.Request()) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict { return answers.Add(c, result(a)) })
-	if v.Decision == hook.Deny && !v.Undecided && !authorizes(name) {
+	if v.Decision == hook.Deny && !v.Undecided && v.Outage == 0 && !authorizes(name) {
 		v = hook.Verdict{}
 	}
 	return answers.Result(v)
@@ -176,16 +178,24 @@ func (a *answer) read(w *Webhook, v *schema.Values) error {
 	return nil
 }
 
-// failed returns the verdict for an endpoint without a valid answer. Hooks that authorise refuse.
-// Other hooks continue as if the endpoint did not exist.
-func (t *target) failed(err error) hook.Verdict {
-	if !authorizes(t.Hook) {
+// failed returns the verdict for an endpoint without a valid answer. Hooks that authorize refuse, and so does on_deliver if it is
+// retried. Other hooks continue as if the endpoint did not exist.
+func (e *Engine) failed(t *target, err error) hook.Verdict {
+	if !authorizes(t.Hook) && !e.isRetried(t) {
 		return hook.Verdict{}
 	}
 	return hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage, Reason: "the webhook failed: " + err.Error()}
 }
 
+// isRetried reports whether OnDeliver repeats the failed requests for a target.
+func (e *Engine) isRetried(t *target) bool {
+	return strings.HasPrefix(t.Hook, "on_deliver") && e.retries.Load()
+}
+
 func authorizes(name string) bool { return name[:5] == "auth_" || name == "on_auth_m5" }
+
+// notTenants stands for all other mountpoints in awaitConnection.
+const notTenants = "\x00"
 
 var errDryRun = errors.New("webhook: nothing is sent in a dry run")
 
@@ -208,7 +218,16 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 	delete(f, "payload_base64")
 	f.payload(&t.Webhook, v)
 	memory := e.deps.Cache.Hold(v.Key.Mountpoint)
-	response, age, err := e.call(ctx, t, fair.Tenant(memory), f.body())
+	tenant := fair.Tenant(memory)
+	if e.isRetried(t) { // if the wait counted, each request of a long queue would time out just after it is sent
+		release, err := e.awaitConnection(v.Client.WaitContext(ctx), t, cmp.Or(tenant, notTenants))
+		if err != nil {
+			return nil, finish, errGone
+		}
+		defer release()
+		tenant = ""
+	}
+	response, age, err := e.call(ctx, t, tenant, f.body())
 	if err == nil {
 		a, err = readAnswer(response, e.deps.VerneMQ)
 	}
@@ -333,10 +352,17 @@ func (h *Hooks) OnAuth(ctx context.Context, q *hook.Auth) (v hook.Verdict, r *ho
 	return v, r
 }
 
-// OnDeliver implements hook.OnDeliver. An endpoint cannot refuse a delivery.
+// OnDeliver implements hook.OnDeliver. An endpoint cannot refuse a delivery. It may remove secrets, though, and any client can overload it.
+// So after a failure all endpoints are asked again until the connection ends, unless Config.OnDeliverError is next.
 func (h *Hooks) OnDeliver(ctx context.Context, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
-	return compose(h, ctx, nameFor(d.Client, "on_deliver"), d, (*schema.Values).OnDeliver,
-		func(a *schema.Answer) *hook.DeliverResult { return a.Deliver })
+	var pauses retry.Backoff
+	for {
+		v, r := compose(h, ctx, nameFor(d.Client, "on_deliver"), d, (*schema.Values).OnDeliver,
+			func(a *schema.Answer) *hook.DeliverResult { return a.Deliver })
+		if v.Outage == 0 || !d.MayRetry || !retry.Sleep(d.Client.WaitContext(ctx), pauses.Next(firstRetry, lastRetry)) {
+			return v, r
+		}
+	}
 }
 
 // OnUnsubscribe implements hook.OnUnsubscribe.

@@ -21,9 +21,11 @@ type Config struct {
 	// Hooks are called in the order of their names.
 	Hooks map[string]HookConfig `key:"webhooks.NAME" reload:"live" doc:"Webhooks: hooks that are called as HTTP requests."`
 
-	MaxConnections int           `key:"webhooks.pool_max_connections" default:"100" range:"1..100000" unit:"connections" reload:"live" doc:"Maximum number of connections to one endpoint. Further requests wait for a connection, up to their response_timeout. A tenant gets three quarters, and its further notifications stay queued."`
+	MaxConnections int           `key:"webhooks.pool_max_connections" default:"100" range:"1..100000" unit:"connections" reload:"live" doc:"Maximum number of connections to one endpoint. Further requests wait for a connection, up to their response_timeout unless they are retried (webhooks.on_deliver_error). A tenant gets three quarters, and its further notifications stay queued."`
 	IdleTimeout    time.Duration `key:"webhooks.pool_timeout" default:"60000" unit:"ms" range:"0..24h" reload:"live" doc:"How long an idle connection is kept. 0 = for as long as the endpoint keeps it."`
 	Security       Security
+
+	OnDeliverError string `key:"webhooks.on_deliver_error" default:"retry" vernemq:"next" risk:"while an on_deliver webhook fails or is overloaded, clients get messages without its changes" when:"plugins.webhooks" enum:"retry,next" reload:"live" doc:"What happens to a message if an on_deliver endpoint fails: retry = it stays first in its client's queue until the endpoint answers; next = it is delivered without the endpoint's changes, as in VerneMQ."`
 
 	MaxWaiting int `key:"webhooks.max_waiting" default:"100000" range:"1..10000000" unit:"notifications" reload:"live" doc:"Maximum number of notifications queued for one endpoint; further ones are dropped and counted."`
 }

@@ -77,6 +77,7 @@ type Engine struct {
 	client      atomic.Pointer[http.Client]
 	targets     atomic.Pointer[targets]
 	cache       cache
+	retries     atomic.Bool     // Config.OnDeliverError is retry
 	stopped     context.Context // ends when nothing more may be sent
 	stop        func()
 	undelivered atomic.Int64 // notifications that were dropped at the end
@@ -126,6 +127,7 @@ func (e *Engine) Configure(cfg *Config) error {
 		}
 	}
 	e.cfg = cfg
+	e.retries.Store(cfg.OnDeliverError == "retry")
 	e.cache.resize(maxCached)
 	e.refreshLocked()
 	return nil

@@ -292,3 +292,42 @@ func TestSecrets(t *testing.T) {
 		t.Errorf("two rows of %s", rows[0].Endpoint)
 	}
 }
+
+// TestOnDeliver_Retries: a client that overloads the endpoint must get no message without its changes, and lose none.
+func TestOnDeliver_Retries(t *testing.T) {
+	const redact = `{"result":"ok","modifiers":{"topic":"redacted"}}`
+	for name, row := range map[string]struct {
+		then func(*rig, *hook.Client)
+		want string
+	}{
+		"recovery":     {func(r *rig, _ *hook.Client) { r.answers(200, redact) }, "redacted"},
+		"disconnected": {func(_ *rig, c *hook.Client) { c.End() }, "refused"},
+		"next":         {func(r *rig, _ *hook.Client) { _ = r.e.Configure(defaults()) }, "unchanged"},
+	} {
+		cfg, c, result := defaults(), client(mqtt.V5), make(chan string)
+		cfg.OnDeliverError = "retry"
+		r := newRig(t, cfg)
+		r.register("on_deliver_m5", nil)
+		r.answers(503, "")
+		deliver := func(mayRetry bool) string {
+			switch v, d := r.hooks.OnDeliver(background, &hook.Deliver{Client: c, Message: &mqtt.Message{Topic: "a"}, MayRetry: mayRetry}); {
+			case v.Decision == hook.Deny:
+				return "refused"
+			case d != nil:
+				return *d.Topic
+			}
+			return "unchanged"
+		}
+		if got := deliver(false); got != "refused" {
+			t.Errorf("a message that cannot wait is %s", got)
+		}
+		go func() { result <- deliver(true) }()
+		for range 3 {
+			r.next()
+		}
+		row.then(r, c)
+		if got := <-result; got != row.want {
+			t.Errorf("%s: the message is %s", name, got)
+		}
+	}
+}
