@@ -216,7 +216,7 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 		return nil, err
 	}
 	d.chain.Store(chain)
-	d.spec.Limits = ls.limits
+	d.spec.Limits, d.spec.Mountpoint = ls.limits, string(c.Mountpoint)
 	var open atomic.Pointer[listener.Listener] // connections may arrive before d.listener is set
 	settings := &conn.Listener{
 		Info:       hook.ListenerInfo{Name: spec.Name, Type: spec.Type, Mountpoint: string(c.Mountpoint), Forward: c.Forward, Chain: &d.chain},

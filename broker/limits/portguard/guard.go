@@ -96,7 +96,7 @@ type group struct {
 	churnedAt time.Time // of the last eviction
 }
 
-// floods reports whether a group holds up the connections of others that it can be told from. Behind a proxy all have one address, and
+// floods reports whether a group holds up the connections of others that it can be told from. Behind NAT all have one address, and
 // a port without named owners has nobody to prefer to a new peer.
 func (g *Guard) floods(p *group) bool {
 	if p.churn <= floodRounds*g.limits.Evictable || time.Since(p.churnedAt) > floodAge {
@@ -144,6 +144,7 @@ type Entry struct {
 	since           time.Time
 	inSource, inAge *list.Element
 	protected       bool
+	proxied         bool // source is the address of a proxy, which has yet to name the client
 	group           *group
 	timeout         *time.Timer
 }
@@ -151,14 +152,20 @@ type Entry struct {
 // Add tracks a connection that was just accepted, and closes others if there are too many. It may
 // wait for some milliseconds, which slows a flood down. The caller must call Remove when the
 // connection is closed.
-func (g *Guard) Add(c net.Conn) *Entry {
-	e := &Entry{guard: g, conn: c, source: sourceOf(c.RemoteAddr()), evicted: make(chan struct{})}
+func (g *Guard) Add(c net.Conn) *Entry { return g.add(c, false) }
+
+// AddProxied is Add for a connection whose address a proxy is about to name, see Entry.SetSource. Until then it may be anyone's, so it
+// keeps its grace, and the proxy does not count as a busy address.
+func (g *Guard) AddProxied(c net.Conn) *Entry { return g.add(c, true) }
+
+func (g *Guard) add(c net.Conn, proxied bool) *Entry {
+	e := &Entry{guard: g, conn: c, proxied: proxied, source: sourceOf(c.RemoteAddr()), evicted: make(chan struct{})}
 	fd := Descriptor(c)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for g.full(fd) {
 		v := g.largest().victim()
-		if wait := grace - time.Since(v.since); wait > 0 && !g.floods(v.group) {
+		if wait := grace - time.Since(v.since); wait > 0 && (v.proxied || !g.floods(v.group)) {
 			g.mu.Unlock()
 			time.Sleep(wait)
 			g.mu.Lock()
@@ -252,7 +259,7 @@ func (e *Entry) enlist() {
 		g.sources[e.source] = own
 	}
 	e.since, e.inSource, e.inAge = time.Now(), own.PushBack(e), g.byAge.PushBack(e)
-	if most := g.sources[g.busiest]; most == nil || own.Len() > most.Len() {
+	if most := g.sources[g.busiest]; !e.proxied && (most == nil || own.Len() > most.Len()) {
 		g.busiest = e.source
 	}
 }
@@ -323,6 +330,19 @@ func (e *Entry) Release() {
 	e.guard.mu.Lock()
 	defer e.guard.mu.Unlock()
 	if e.remove() {
+		e.enlist()
+	}
+}
+
+// SetSource is Release for a connection that comes from another address. Like that, it ends Limits.Timeout.
+func (e *Entry) SetSource(peer net.Addr) {
+	if e == nil {
+		return
+	}
+	e.guard.mu.Lock()
+	defer e.guard.mu.Unlock()
+	if e.remove() {
+		e.source, e.proxied = sourceOf(peer), false
 		e.enlist()
 	}
 }

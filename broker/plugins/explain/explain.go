@@ -113,7 +113,7 @@ func (x *explanation) addVerdict(step string, v hook.Verdict) bool {
 // connect explains whether the client may connect. It applies the changes that plugins make to the
 // client.
 func (x *explanation) connect(ctx context.Context, limits *listener.Limits, p *packet.Connect) bool {
-	if why := limits.Check(x.client.Peer.Addr()); why != listener.Admitted {
+	if why := limits.Check(x.client.Listener.Mountpoint, x.client.Peer.Addr()); why != listener.Admitted {
 		return x.addVerdict("connect", hook.Verdict{Decision: hook.Deny, Reason: "the limit " + why.String() + " is reached"})
 	}
 	if v := x.broker.Server.MayConnect(x.listener, x.client); v.Decision != hook.OK {

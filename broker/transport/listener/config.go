@@ -19,7 +19,7 @@ type Config struct {
 	ConnectTimeout time.Duration `key:"mqtt_connect_timeout" default:"5000" mosquitto:"90000" risk:"connections that never log in are kept for a long time" unit:"ms" range:"1.." reload:"live" doc:"Time allowed from accepting a connection until its CONNECT packet is complete."`
 	// MaxTotal and MaxPerIP are for NewLimits.
 	MaxTotal int `key:"global_max_connections" default:"0" range:"0.." words:"infinity=0" reload:"live" doc:"Maximum number of client connections across all listeners. Further connections are closed immediately. 0 = unlimited."`
-	MaxPerIP int `key:"max_connections_per_ip" default:"0" range:"0.." words:"infinity=0" reload:"live" doc:"Maximum number of client connections from one IP address. Further connections are closed immediately. 0 = unlimited."`
+	MaxPerIP int `key:"max_connections_per_ip" default:"0" range:"0.." words:"infinity=0" reload:"live" doc:"Maximum number of client connections from one IP address to the listeners of one mountpoint. Further connections are closed immediately. 0 = unlimited."`
 	// Share reserves the last connections for users and networks that have few.
 	Share bool `key:"share_connections" default:"on" vernemq:"off" mosquitto:"off" risk:"a single user can take all connections, and then no other one can connect" reload:"live" doc:"Reserve the last tenth of max_connections, global_max_connections and the file descriptors for users with few connections. Set it to off if devices that share one user name, or anonymous devices behind one address, need more than nine tenths of the connections."`
 

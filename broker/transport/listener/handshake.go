@@ -62,7 +62,7 @@ func (l *Listener) admit(c net.Conn) {
 	if now.proxyNamesClient() {
 		ip = netip.Addr{}
 	}
-	if why := l.spec.Limits.add(ip); why != Admitted {
+	if why := l.spec.Limits.add(l.spec.Mountpoint, ip); why != Admitted {
 		_ = c.Close()
 		l.refuse(p.Remote, why)
 		return
@@ -70,7 +70,11 @@ func (l *Listener) admit(c net.Conn) {
 	base := l.count(c, ip)
 	if l.guard != nil {
 		socket.Control(base, socket.LimitTenant)
-		base.entry.Store(l.guard.Add(base))
+		add := l.guard.Add
+		if now.proxy.Header {
+			add = l.guard.AddProxied
+		}
+		base.entry.Store(add(base))
 	}
 	l.mu.Lock()
 	l.active++
@@ -209,11 +213,12 @@ func (e *handshake) deadline(t time.Time) bool {
 
 // setRemote replaces the connection's address by the one that a proxy names, and counts it there.
 func (e *handshake) setRemote(to netip.AddrPort) Refusal {
-	e.limit = e.listener.spec.Limits.move(e.base.ip, to.Addr())
+	e.limit = e.listener.spec.Limits.move(e.listener.spec.Mountpoint, e.base.ip, to.Addr())
 	if e.limit == Admitted {
 		e.base.ip = to.Addr()
 	}
 	e.peer.Remote = to
+	e.base.GuardEntry().SetSource(net.TCPAddrFromAddrPort(to))
 	e.listener.mu.Lock()
 	defer e.listener.mu.Unlock()
 	if e.listener.pending.remove(e) {

@@ -11,7 +11,7 @@ import (
 // be refused or have to wait.
 func (l *Listener) Connect(p Peer) (net.Conn, error) {
 	ip := p.Remote.Addr()
-	if why := l.spec.Limits.add(ip); why != Admitted {
+	if why := l.spec.Limits.add(l.spec.Mountpoint, ip); why != Admitted {
 		l.refuse(p.Remote, why)
 		return nil, listenerError(l.spec.Name, why)
 	}
@@ -19,7 +19,7 @@ func (l *Listener) Connect(p Peer) (net.Conn, error) {
 	full := l.max > 0 && l.active >= l.max
 	if l.state != Running || full {
 		l.mu.Unlock()
-		l.spec.Limits.remove(ip)
+		l.spec.Limits.remove(l.spec.Mountpoint, ip)
 		if full {
 			return nil, listenerError(l.spec.Name, errors.New("limit reached: max_connections of the listener"))
 		}

@@ -1,7 +1,6 @@
 package listener
 
 import (
-	"maps"
 	"math"
 	"net/netip"
 	"sync"
@@ -36,7 +35,7 @@ type Limits struct {
 	mu           sync.Mutex // no other lock is taken under it
 	total, perIP int        // 0 is unlimited
 	open         int
-	byIP         map[netip.Addr]int
+	byIP         map[string]map[netip.Addr]int // by mountpoint, because tenants may share an address
 	firstOpened  chan struct{}
 
 	countDescriptors func() int // see CountDescriptors
@@ -44,10 +43,10 @@ type Limits struct {
 	nextCount        time.Time  // when otherDescriptors is out of date
 }
 
-// NewLimits returns limits for all connections and for those from one IP address. 0 is unlimited.
+// NewLimits returns limits for all connections and for those from one IP address to one mountpoint. 0 is unlimited.
 // Unix sockets have no address and count only in the total.
 func NewLimits(total, perIP int) *Limits {
-	return &Limits{total: total, perIP: perIP, byIP: map[netip.Addr]int{}, firstOpened: make(chan struct{}, 1)}
+	return &Limits{total: total, perIP: perIP, byIP: map[string]map[netip.Addr]int{}, firstOpened: make(chan struct{}, 1)}
 }
 
 // CountDescriptors makes the number of free connections take account of descriptors that files and
@@ -128,11 +127,17 @@ func (m *Limits) Open() int {
 	return m.open
 }
 
-// ByIP returns the number of open connections from each address.
+// ByIP returns the number of open connections from each address, to all mountpoints.
 func (m *Limits) ByIP() map[netip.Addr]int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return maps.Clone(m.byIP)
+	sums := map[netip.Addr]int{}
+	for _, counts := range m.byIP {
+		for ip, n := range counts {
+			sums[ip] += n
+		}
+	}
+	return sums
 }
 
 // unlimited is the number of free connections if there is no limit.
@@ -159,37 +164,51 @@ func (m *Limits) free(descriptors int) (n int, limit string) {
 
 // add counts a connection from ip unless a limit is reached. It counts addresses even while perIP
 // is 0, so that Set can lower the limit later.
-func (m *Limits) add(ip netip.Addr) Refusal {
+func (m *Limits) add(mountpoint string, ip netip.Addr) Refusal {
 	if m == nil {
 		return Admitted
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if why := m.check(ip); why != Admitted {
+	if why := m.check(mountpoint, ip); why != Admitted {
 		return why
 	}
 	m.open++
 	if m.open == 1 {
 		m.notifyFirst()
 	}
-	if ip.IsValid() {
-		m.byIP[ip]++
-	}
+	m.count(mountpoint, ip, 1)
 	return Admitted
 }
 
-// Check returns whether one more connection from ip would be admitted.
-func (m *Limits) Check(ip netip.Addr) Refusal {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.check(ip)
+// count adds n connections to those of an address, if that is valid.
+func (m *Limits) count(mountpoint string, ip netip.Addr, n int) {
+	if !ip.IsValid() {
+		return
+	}
+	counts := m.byIP[mountpoint]
+	if counts == nil {
+		counts = map[netip.Addr]int{}
+		m.byIP[mountpoint] = counts
+	}
+	counts[ip] += n
+	if counts[ip] <= 0 {
+		delete(counts, ip)
+	}
 }
 
-func (m *Limits) check(ip netip.Addr) Refusal {
+// Check returns whether one more connection from ip would be admitted.
+func (m *Limits) Check(mountpoint string, ip netip.Addr) Refusal {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.check(mountpoint, ip)
+}
+
+func (m *Limits) check(mountpoint string, ip netip.Addr) Refusal {
 	switch {
 	case m.total > 0 && m.open >= m.total:
 		return TooMany
-	case m.perIP > 0 && m.byIP[ip] >= m.perIP && ip.IsValid():
+	case m.perIP > 0 && m.byIP[mountpoint][ip] >= m.perIP:
 		return TooManyOfIP
 	}
 	return Admitted
@@ -197,35 +216,27 @@ func (m *Limits) check(ip netip.Addr) Refusal {
 
 // move counts a connection under another address. If that address has reached its limit, the
 // connection stays where it was counted.
-func (m *Limits) move(from, to netip.Addr) Refusal {
+func (m *Limits) move(mountpoint string, from, to netip.Addr) Refusal {
 	if m == nil || from == to {
 		return Admitted
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if to.IsValid() {
-		if m.perIP > 0 && m.byIP[to] >= m.perIP {
-			return TooManyOfIP
-		}
-		m.byIP[to]++
+	if m.perIP > 0 && m.byIP[mountpoint][to] >= m.perIP {
+		return TooManyOfIP
 	}
-	m.byIP[from]--
-	if m.byIP[from] <= 0 {
-		delete(m.byIP, from)
-	}
+	m.count(mountpoint, to, 1)
+	m.count(mountpoint, from, -1)
 	return Admitted
 }
 
 // remove removes a connection from ip from the counts.
-func (m *Limits) remove(ip netip.Addr) {
+func (m *Limits) remove(mountpoint string, ip netip.Addr) {
 	if m == nil {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.open--
-	m.byIP[ip]--
-	if m.byIP[ip] <= 0 {
-		delete(m.byIP, ip)
-	}
+	m.count(mountpoint, ip, -1)
 }

@@ -51,8 +51,8 @@ func TestLinger(t *testing.T) {
 		if c := arrive(); !engine.Lingers(c) {
 			t.Error("a connection that was closed lingers still")
 		}
-		if limits.Open() != 0 || len(limits.byIP) != 0 {
-			t.Errorf("%d open, by address %v", limits.Open(), limits.byIP)
+		if limits.Open() != 0 || len(limits.ByIP()) != 0 {
+			t.Errorf("%d open, by address %v", limits.Open(), limits.ByIP())
 		}
 		if l.linger(netip.Addr{}) {
 			t.Error("one more may linger")

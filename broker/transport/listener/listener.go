@@ -50,6 +50,8 @@ type Spec struct {
 	Limits *Limits
 	Gate   *Gate
 	Memory Memory // nil = unlimited
+	// Mountpoint selects the count of Limits for each address.
+	Mountpoint string
 	// Refresh is the interval for checking the TLS files; 0 = never.
 	Refresh time.Duration
 	// Keeper holds the listening socket beyond this process; nil = off.
@@ -420,7 +422,7 @@ func (l *Listener) waitForRoom(socket net.Listener) bool {
 
 // connectionEnded is called once for each admitted connection.
 func (l *Listener) connectionEnded(ip netip.Addr) {
-	l.spec.Limits.remove(ip)
+	l.spec.Limits.remove(l.spec.Mountpoint, ip)
 	l.mu.Lock()
 	l.active--
 	l.changed.Broadcast()

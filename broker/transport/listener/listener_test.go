@@ -265,24 +265,24 @@ func TestLimits(t *testing.T) {
 	denied("127.0.0.2", TooManyOfIP)
 	from("127.0.0.3")
 	_ = next(t, arrivals).Close()
-	if limits.Open() != 3 || len(limits.byIP) != 2 {
-		t.Errorf("got %d open, of %v", limits.Open(), limits.byIP)
+	if limits.Open() != 3 || len(limits.ByIP()) != 2 {
+		t.Errorf("got %d open, of %v", limits.Open(), limits.ByIP())
 	}
 }
 
 func TestLimits_WithoutAddress(t *testing.T) {
 	limits := NewLimits(2, 1)
 	for range 2 {
-		if why := limits.add(netip.Addr{}); why != Admitted {
+		if why := limits.add("", netip.Addr{}); why != Admitted {
 			t.Errorf("got %v", why)
 		}
 	}
-	if why := limits.add(netip.Addr{}); why != TooMany {
+	if why := limits.add("", netip.Addr{}); why != TooMany {
 		t.Errorf("got %v", why)
 	}
-	limits.remove(netip.Addr{})
-	if limits.Open() != 1 || len(limits.byIP) != 0 {
-		t.Errorf("got %d open, of %v", limits.Open(), limits.byIP)
+	limits.remove("", netip.Addr{})
+	if limits.Open() != 1 || len(limits.ByIP()) != 0 {
+		t.Errorf("got %d open, of %v", limits.Open(), limits.ByIP())
 	}
 }
 

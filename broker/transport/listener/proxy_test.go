@@ -164,8 +164,8 @@ func TestProxy_Limits(t *testing.T) {
 	_ = first.Close()
 	connect(from4)
 	_ = next(t, arrivals).Close()
-	if limits.Open() != 1 || len(limits.byIP) != 1 {
-		t.Errorf("got %d of %v", limits.Open(), limits.byIP)
+	if limits.Open() != 1 || len(limits.ByIP()) != 1 {
+		t.Errorf("got %d of %v", limits.Open(), limits.ByIP())
 	}
 }
 

@@ -184,7 +184,7 @@ func (l *Listener) admitRaw(fd int, p Peer) {
 		return
 	}
 	ip := p.Remote.Addr().WithZone("") // the same on every interface
-	if why := l.spec.Limits.add(ip); why != Admitted {
+	if why := l.spec.Limits.add(l.spec.Mountpoint, ip); why != Admitted {
 		closeSocket(fd)
 		l.refuse(p.Remote, why)
 		return
