@@ -186,7 +186,7 @@ func (c *Consumer) settle(x settlement) {
 	}
 }
 
-// Commit removes the settled entries and stores the rejected ones as dead letters, atomically. It waits for the disk, and works
+// Commit removes the settled entries and stores the rejected ones as dead letters, each atomically. It waits for the disk, and works
 // if that is nearly full. Only a tenant's many dead letters then stay settled, with an error. Entries that were purged, dropped or
 // moved meanwhile are ignored.
 //
@@ -195,19 +195,34 @@ func (c *Consumer) settle(x settlement) {
 func (c *Consumer) Commit() error {
 	c.committing.Lock()
 	defer c.committing.Unlock()
+	for {
+		more, err := c.commitPage()
+		if !more {
+			return err
+		}
+	}
+}
+
+// commitPage is Commit up to a page of dead letters, because the store needs several times the size of a commit in memory. more is false after an error.
+func (c *Consumer) commitPage() (more bool, err error) {
 	c.mu.Lock()
-	noRoom := c.spool.roomForLetters(c.settled)
+	noRoom, room := c.spool.roomForLetters(c.settled), int64(pageBytes)
 	var list []settlement
 	for i := range c.settled {
 		x := &c.settled[i]
-		x.submitted = x.letter == nil || noRoom == nil
-		if x.submitted {
-			list = append(list, *x)
+		more = room <= 0
+		x.submitted = !more && (x.letter == nil || noRoom == nil)
+		if !x.submitted {
+			continue
+		}
+		list = append(list, *x)
+		if x.letter != nil {
+			room -= x.letter.size()
 		}
 	}
 	c.mu.Unlock()
 	if len(list) == 0 && noRoom == nil {
-		return nil
+		return false, nil
 	}
 
 	s := c.spool
@@ -220,11 +235,11 @@ func (c *Consumer) Commit() error {
 	defer c.mu.Unlock()
 	c.failing = err != nil || noRoom != nil
 	if err != nil {
-		return fmt.Errorf("finished messages cannot be removed: %w", err)
+		return false, fmt.Errorf("finished messages cannot be removed: %w", err)
 	}
 	through, _ := s.bounds()
 	c.settled = slices.DeleteFunc(c.settled, func(x settlement) bool { return x.number <= through || x.submitted && !c.config.InOrder })
-	return noRoom
+	return more && (!c.config.InOrder || list[len(list)-1].number <= through), noRoom
 }
 
 // roomForLetters returns an error if the dead letters among settled entries would use the margin of the disk.

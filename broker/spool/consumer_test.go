@@ -243,3 +243,23 @@ func TestConsumer_OtherMountpoint(t *testing.T) {
 	}
 	exact(t, s)
 }
+
+// TestConsumer_CommitsDeadLettersInPages: one commit for all would need several times their size in memory.
+func TestConsumer_CommitsDeadLettersInPages(t *testing.T) {
+	for _, inOrder := range []bool{false, true} {
+		d := newDisk()
+		_, s := open(t, d, Config{})
+		fill(s, 11, pageBytes/3)
+		c, entries := s.NewConsumer(ConsumerConfig{InOrder: inOrder}), all(s)
+		for _, e := range entries[1:] {
+			c.Reject(e, "bad")
+		}
+		d.commits = 0
+		check(c.Commit()) // in order, all wait for the first
+		c.Ack(entries[0])
+		check(c.Commit())
+		if stats := s.Stats(); d.commits < 4 || stats.Rejected != 10 || stats.Entries != 0 {
+			t.Errorf("in order: %v: %d commits, %+v", inOrder, d.commits, stats)
+		}
+	}
+}

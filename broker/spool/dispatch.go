@@ -107,6 +107,7 @@ type dispatcher struct {
 	release  func(*Lane) error
 	failed   func(mountpoint string, err error)
 	searched uint64           // entries up to this number were given to their lanes
+	overtook time.Time        // the last call of overtakeLocked
 	lanes    map[string]*Lane // those with a goroutine; guarded by the schedule's lock
 	running  sync.WaitGroup
 	common   chan struct{} // held during release for a mountpoint that is not a tenant
@@ -189,15 +190,39 @@ func (d *dispatcher) search(ctx context.Context) (next time.Time, changed <-chan
 	defer s.mu.Unlock()
 	d.searched, s.waitsFor = following-1, following
 	for _, x := range found {
-		l := d.lanes[x.mountpoint]
-		if l == nil {
-			l = &Lane{Mountpoint: x.mountpoint, schedule: s}
-			d.lanes[x.mountpoint] = l
-			d.running.Go(func() { d.serve(ctx, l) })
-		}
-		l.addLocked(x.numbers)
+		d.laneLocked(ctx, x.mountpoint).addLocked(x.numbers)
+	}
+	if count > pageEntries && s.loaded && now.Sub(d.overtook).Abs() >= retryAfter {
+		d.overtook = now
+		d.overtakeLocked(ctx, now)
 	}
 	return next, changed, nil
+}
+
+// overtakeLocked gives the due entries of the indexes that have single numbers to their lanes. So few messages of one mountpoint
+// do not wait until search has read a million of another.
+func (d *dispatcher) overtakeLocked(ctx context.Context, now time.Time) {
+	for mountpoint, x := range d.schedule.indexes {
+		if x.shift > 0 {
+			continue
+		}
+		for number := range x.buckets {
+			if number > d.searched && int64(number>>32) <= now.Unix() {
+				d.laneLocked(ctx, mountpoint).addLocked(span{number - 1, number})
+			}
+		}
+	}
+}
+
+// laneLocked returns the lane of a mountpoint, and starts it if there is none.
+func (d *dispatcher) laneLocked(ctx context.Context, mountpoint string) *Lane {
+	l := d.lanes[mountpoint]
+	if l == nil {
+		l = &Lane{Mountpoint: mountpoint, schedule: d.schedule}
+		d.lanes[mountpoint] = l
+		d.running.Go(func() { d.serve(ctx, l) })
+	}
+	return l
 }
 
 // serve releases the entries of a lane until it has none, or ctx ends.

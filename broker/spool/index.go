@@ -10,11 +10,11 @@ import (
 // maxBuckets bounds the memory of a mountpoint's index, and the number of reads for a search.
 const maxBuckets = 2048
 
-// index counts the entries of one mountpoint in a Schedule by ranges of their numbers, so that a search need not read those of all others.
+// index counts the committed entries of one mountpoint in a Schedule by ranges of their numbers, so that a search need not read those of all others.
 // The ranges are single numbers at first, and grow when there are too many.
 type index struct {
 	shift   uint
-	buckets map[uint64]int64 // by number >> shift; negative while load has yet to count a removed entry
+	buckets map[uint64]int64 // by number >> shift; negative while a removed entry has yet to be counted
 }
 
 // indexLocked adds an entry to the index of its mountpoint, or with -1 removes it. The default mountpoint has none.

@@ -1,11 +1,14 @@
 package spool
 
 import (
+	"context"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -57,6 +60,56 @@ func TestSchedule_SearchInMountpoint(t *testing.T) {
 		}
 		if len(s.indexes) > 0 || d.commits > 10 {
 			t.Errorf("%d indexes are left after %d commits", len(s.indexes), d.commits)
+		}
+	})
+}
+
+// slowReads is a store that takes a second for each page that it reads.
+type slowReads struct{ store.Store }
+
+func (s slowReads) Queue(key mqtt.SessionKey, after uint64, f func(store.Entry) bool) ([]uint16, error) {
+	n := 0
+	inbound, err := s.Store.Queue(key, after, func(e store.Entry) bool { n++; return f(e) })
+	if n > pageEntries {
+		timetest.Sleep(time.Second)
+	}
+	return inbound, err
+}
+
+// TestDispatch_FewOvertakeMany: a mountpoint does not wait until all due entries of another one are found.
+func TestDispatch_FewOvertakeMany(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		set, _ := open(t, slowReads{newDisk()}, Config{})
+		config := ScheduleConfig{Name: "delayed", Prefix: "$d/", Due: func(now time.Time, _ string) (time.Time, error) { return now, nil }}
+		s := must(set.ConfigureSchedule(config, func(*mqtt.Message) error { return nil }))
+		synctest.Wait()
+		var b store.Batch
+		add := func(mountpoint, payload string) {
+			s.Record(time.Now(), packet.Single(&mqtt.Message{Mountpoint: mountpoint, Topic: "$d/0/a", Payload: []byte(payload)}), true, &b)
+		}
+		for i := range 6 * pageEntries {
+			add("many", "")
+			if i%pageEntries == pageEntries-1 {
+				add("few", fmt.Sprint(i/pageEntries))
+			}
+		}
+		check(set.commit(&b))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		began, got := time.Now(), ""
+		s.Dispatch(ctx, func(l *Lane) error {
+			return l.Release(time.Now(), func(Entry) bool { return true }, func(due []Entry, b *store.Batch) error {
+				for _, e := range due {
+					got += string(e.Message.Payload)
+				}
+				if l.Mountpoint == "few" && time.Since(began) > 2*time.Second {
+					t.Errorf("released after %v", time.Since(began))
+				}
+				return set.commit(b)
+			})
+		}, func(_ string, err error) { t.Error(err) })
+		if got != "012345" || s.Stats().Entries != 0 {
+			t.Errorf("released %q, and %d entries are left", got, s.Stats().Entries)
 		}
 	})
 }

@@ -95,7 +95,8 @@ func (s *Schedule) load() error {
 			begin()
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			s.countLocked(e.Number, e.Message, 1)
+			s.countLocked(e.Message, 1)
+			s.indexLocked(e.Message.Mountpoint, e.Number, 1)
 			return !s.set.closed.Load()
 		}); failed != nil {
 			err = failed
@@ -111,8 +112,7 @@ func (s *Schedule) load() error {
 }
 
 // countLocked adds a message to the totals, or with -1 subtracts it.
-func (s *Schedule) countLocked(number uint64, m *mqtt.Message, sign int64) {
-	s.indexLocked(m.Mountpoint, number, sign)
+func (s *Schedule) countLocked(m *mqtt.Message, sign int64) {
 	size := sign * int64(m.Size())
 	s.stats.Entries += sign
 	s.stats.Bytes += size
@@ -237,7 +237,7 @@ func (s *Schedule) appendLocked(e Entry, acked bool, b *store.Batch) {
 	m := new(mqtt.Message)
 	s.createLocked(b)
 	b.Add(e.op(s.key, m))
-	s.countLocked(e.Number, m, 1)
+	s.countLocked(m, 1)
 	s.pending++
 	b.Then(func(err error) { s.committed(e.Number, m, acked, err) })
 }
@@ -247,7 +247,7 @@ func (s *Schedule) committed(number uint64, m *mqtt.Message, acked bool, err err
 	defer s.mu.Unlock()
 	s.pending--
 	if err != nil {
-		s.countLocked(number, m, -1)
+		s.countLocked(m, -1)
 		if !acked {
 			s.stats.DroppedStore++
 		}
@@ -255,6 +255,7 @@ func (s *Schedule) committed(number uint64, m *mqtt.Message, acked bool, err err
 	}
 	s.stored, s.low, s.lowest = true, min(s.low, number-1), min(s.lowest, number-1)
 	s.unseen = min(s.unseen, number-1)
+	s.indexLocked(m.Mountpoint, number, 1) // not before the commit, or a lane could miss it and find a later one
 	s.stats.Appended++
 	if number < s.waitsFor {
 		s.notifyLocked()
@@ -310,7 +311,8 @@ func (s *Schedule) removeInto(list []Entry, b *store.Batch) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for i := 0; err == nil && i < len(list); i++ {
-			s.countLocked(list[i].Number, list[i].Message, -1)
+			s.countLocked(list[i].Message, -1)
+			s.indexLocked(list[i].Message.Mountpoint, list[i].Number, -1)
 		}
 		s.set.changed()
 	})
