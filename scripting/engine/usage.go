@@ -47,6 +47,7 @@ type HookUsage struct {
 	Lacks         string // the name of a missing variant, whose clients the script does not see; "" = none
 	VerneMQ       bool   // the script has VerneMQ's dialect
 	Late          bool   // it is asked through hook.Plugin.Late
+	Exclusive     bool   // its calls may be slow, and have only one state
 	Bundled       bool   // it is an authenticator that a setting script.auth_NAME.enabled has loaded
 }
 
@@ -71,7 +72,8 @@ func (e *Engine) Usage() (list []HookUsage, unregistered []string) {
 			u := v.usageOf(k)
 			calls, grants := s.totals(k)
 			h := HookUsage{Script: s.name, Point: k.name(), Calls: calls - u.callsBefore, Grants: grants - u.grantsBefore,
-				VerneMQ: v.dialect.vernemq, Late: v.late() && k.authorizes(), Bundled: slices.Contains(cfg.Auth.Paths(cfg.BundledDir), s.path)}
+				Exclusive: v.onWorkers.Load() && len(v.poolFor(k).free) == 1,
+				VerneMQ:   v.dialect.vernemq, Late: v.late() && k.authorizes(), Bundled: slices.Contains(cfg.Auth.Paths(cfg.BundledDir), s.path)}
 			if name := u.shadowedBy.Load(); name != nil {
 				h.ShadowedBy = *name
 			}

@@ -396,3 +396,13 @@ func TestDeploy_ReturnsWhenActive(t *testing.T) {
 		}
 	}
 }
+
+func TestDoctor_TenantsShareOneState(t *testing.T) {
+	p := startPlant(t, "", "keep_state = true\n"+on("auth_on_publish", `http.get("pool", "http://127.0.0.1:1/")`))
+	const text = "has one state"
+	if doctor := p.run("doctor"); strings.Contains(doctor, text) {
+		t.Errorf("a warning without tenants:\n%s", doctor)
+	}
+	p.run("tenant add mountpoint=acme")
+	p.hasRow(p.run("doctor"), "a.lua", text)
+}
