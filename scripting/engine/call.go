@@ -84,7 +84,7 @@ func (v *version) begin(ctx context.Context, in *instance, by resources.Caller) 
 		}
 	}
 	if v.onWorkers.Load() { // hundreds of calls may compute at once, and every other goroutine would wait for each of them
-		limits.Slice = &v.engine.commonSlice
+		limits.Slice = v.engine.commonSlice
 		if slice := v.engine.deps.TimeSlice; by.Tenant && slice != nil {
 			limits.Slice = slice(mountpoint)
 		}

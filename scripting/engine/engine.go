@@ -70,8 +70,8 @@ type Engine struct {
 	core
 	// sharedMemory limits the memory that all calls in progress use together.
 	sharedMemory *sandbox.Memory
-	// commonSlice is Deps.TimeSlice for all mountpoints that are not tenants.
-	commonSlice timeslice.Group
+	// commonSlice is Deps.TimeSlice for all mountpoints that are not tenants; nil in a dry run.
+	commonSlice *timeslice.Group
 
 	cfg       atomic.Pointer[Config]
 	observers observers
@@ -111,7 +111,7 @@ type hookStatus struct {
 
 // Start loads all scripts and watches their files. A script that fails to load is logged.
 func Start(cfg *Config, d Deps) (*Engine, error) {
-	e := &Engine{sharedMemory: sandbox.NewMemory(int64(cfg.TotalMemory)), unloaded: map[string]bool{}}
+	e := &Engine{sharedMemory: sandbox.NewMemory(int64(cfg.TotalMemory)), commonSlice: new(timeslice.Group), unloaded: map[string]bool{}}
 	if d.HookErrors == nil {
 		d.HookErrors = new(metric.Counter)
 	}
