@@ -195,23 +195,27 @@ func (c *Consumer) settle(x settlement) {
 func (c *Consumer) Commit() error {
 	c.committing.Lock()
 	defer c.committing.Unlock()
-	for {
-		more, err := c.commitPage()
-		if !more {
+	for from := uint64(0); ; {
+		next, err := c.commitPage(from)
+		if next == 0 {
 			return err
 		}
+		from = next
 	}
 }
 
-// commitPage is Commit up to a page of dead letters, because the store needs several times the size of a commit in memory. more is false after an error.
-func (c *Consumer) commitPage() (more bool, err error) {
+// commitPage is Commit from an Entry.Number on, up to a page of dead letters: the store needs several times the size of a commit in memory.
+// next is the number at which the following page begins, or 0 if there is none or the commit has failed.
+func (c *Consumer) commitPage(from uint64) (next uint64, err error) {
 	c.mu.Lock()
 	noRoom, room := c.spool.roomForLetters(c.settled), int64(pageBytes)
 	var list []settlement
 	for i := range c.settled {
 		x := &c.settled[i]
-		more = room <= 0
-		x.submitted = !more && (x.letter == nil || noRoom == nil)
+		if room <= 0 && next == 0 {
+			next = x.number
+		}
+		x.submitted = x.number >= from && next == 0 && (x.letter == nil || noRoom == nil)
 		if !x.submitted {
 			continue
 		}
@@ -222,7 +226,7 @@ func (c *Consumer) commitPage() (more bool, err error) {
 	}
 	c.mu.Unlock()
 	if len(list) == 0 && noRoom == nil {
-		return false, nil
+		return 0, nil
 	}
 
 	s := c.spool
@@ -235,11 +239,11 @@ func (c *Consumer) commitPage() (more bool, err error) {
 	defer c.mu.Unlock()
 	c.failing = err != nil || noRoom != nil
 	if err != nil {
-		return false, fmt.Errorf("finished messages cannot be removed: %w", err)
+		return 0, fmt.Errorf("finished messages cannot be removed: %w", err)
 	}
 	through, _ := s.bounds()
 	c.settled = slices.DeleteFunc(c.settled, func(x settlement) bool { return x.number <= through || x.submitted && !c.config.InOrder })
-	return more && (!c.config.InOrder || list[len(list)-1].number <= through), noRoom
+	return next, noRoom
 }
 
 // roomForLetters returns an error if the dead letters among settled entries would use the margin of the disk.

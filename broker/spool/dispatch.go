@@ -207,7 +207,7 @@ func (d *dispatcher) overtakeLocked(ctx context.Context, now time.Time) {
 			continue
 		}
 		for number := range x.buckets {
-			if number > d.searched && int64(number>>32) <= now.Unix() {
+			if number > min(d.searched, d.schedule.unseen) && int64(number>>32) <= now.Unix() {
 				d.laneLocked(ctx, mountpoint).addLocked(span{number - 1, number})
 			}
 		}
