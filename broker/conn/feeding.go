@@ -507,9 +507,9 @@ func (c *Conn) decideFed(ctx context.Context, page []FeedMessage, qos mqtt.QoS) 
 			continue
 		}
 		v, as := c.srv.MayDeliver(context.Background(), chain,
-			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic), MayRetry: true})
+			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic), MayRetry: true, Withdrawn: ctx.Done()})
 		offers[i].verdict = (session.Verdict{Drop: v.Decision == hook.Deny, Message: as})
-		if v.Decision == hook.Deny && !c.info.Ended() {
+		if v.Decision == hook.Deny && ctx.Err() == nil && !c.info.Ended() {
 			c.recordDeliveryDrop(m.Message.Topic, v)
 		}
 	}

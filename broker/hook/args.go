@@ -330,6 +330,8 @@ type Deliver struct {
 	// MayRetry is set if the message stays queued during the call, and the verdict is ignored once the client has ended. So a plugin
 	// that fails may wait in Client.WaitContext and try again.
 	MayRetry bool
+	// Withdrawn, if set, is closed when the verdict is no longer needed although the client stays. It ends the retries.
+	Withdrawn <-chan struct{}
 
 	rewriter *rewriter // of the plugin that is being asked; may be nil
 }

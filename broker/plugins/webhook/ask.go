@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -194,9 +193,6 @@ func (e *Engine) isRetried(t *target) bool {
 
 func authorizes(name string) bool { return name[:5] == "auth_" || name == "on_auth_m5" }
 
-// notTenants stands for all other mountpoints in awaitConnection.
-const notTenants = "\x00"
-
 var errDryRun = errors.New("webhook: nothing is sent in a dry run")
 
 // answer returns an answer from the cache or from the endpoint. The caller must call finish with
@@ -219,13 +215,13 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 	f.payload(&t.Webhook, v)
 	memory := e.deps.Cache.Hold(v.Key.Mountpoint)
 	tenant := fair.Tenant(memory)
-	if e.isRetried(t) { // if the wait counted, each request of a long queue would time out just after it is sent
-		release, err := e.awaitConnection(v.Client.WaitContext(ctx), t, cmp.Or(tenant, notTenants))
+	if e.isRetried(t) {
+		// If this wait counted, each request of a long queue would time out just after it is sent. The limit leaves connections to other hooks.
+		release, err := e.awaitShare(v.Client.WaitContext(ctx), t, tenant+"\x00deliver", 2*s.endpoint.connections()/3)
 		if err != nil {
 			return nil, finish, errGone
 		}
 		defer release()
-		tenant = ""
 	}
 	response, age, err := e.call(ctx, t, tenant, f.body())
 	if err == nil {
@@ -359,7 +355,14 @@ func (h *Hooks) OnDeliver(ctx context.Context, d *hook.Deliver) (hook.Verdict, *
 	for {
 		v, r := compose(h, ctx, nameFor(d.Client, "on_deliver"), d, (*schema.Values).OnDeliver,
 			func(a *schema.Answer) *hook.DeliverResult { return a.Deliver })
-		if v.Outage == 0 || !d.MayRetry || !retry.Sleep(d.Client.WaitContext(ctx), pauses.Next(firstRetry, lastRetry)) {
+		if v.Outage == 0 || !d.MayRetry {
+			return v, r
+		}
+		select {
+		case <-time.After(pauses.Next(firstRetry, lastRetry)):
+		case <-d.Client.WaitContext(ctx).Done():
+			return v, r
+		case <-d.Withdrawn:
 			return v, r
 		}
 	}

@@ -77,11 +77,16 @@ func (e *Engine) awaitConnection(ctx context.Context, t *target, tenant string) 
 	if tenant == "" {
 		return func() {}, nil
 	}
+	return e.awaitShare(ctx, t, tenant, 3*t.stats.endpoint.connections()/4)
+}
+
+// awaitShare limits the requests with a key to so many connections to a host, and at least one.
+func (e *Engine) awaitShare(ctx context.Context, t *target, key string, connections int) (release func(), err error) {
 	u, err := url.Parse(t.Endpoint.text)
 	if err != nil {
 		return nil, plain(err)
 	}
-	return e.requests.Take(ctx, tenant+"\x00"+u.Host, max(1, 3*t.stats.endpoint.connections()/4))
+	return e.requests.Take(ctx, key+"\x00"+u.Host, max(1, connections))
 }
 
 func (e *Engine) post(ctx context.Context, t *target, tenant string, body []byte) ([]byte, time.Duration, error) {

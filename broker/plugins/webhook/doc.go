@@ -9,7 +9,8 @@
 // Differences from VerneMQ: a value that is not UTF-8 has the name NAME_base64 instead of NAME,
 // where VerneMQ sends invalid JSON. The cache is limited and stores no answer that replaces a
 // payload. A refusal may have a reason code. If an endpoint does not respond, the client gets the
-// reason "server unavailable", and not "bad user name or password".
+// reason "server unavailable", and not "bad user name or password". A failed on_deliver is retried,
+// unless the configuration is one of VerneMQ.
 //
 // Locks: Engine.mu is held while webhooks change, but never during a request. No other lock is
 // taken while a lock of the cache, the queues, the certificates or an endpoint is held.

@@ -253,6 +253,7 @@ const drainTimeout = 2 * time.Second
 // most drainTimeout. Requests in progress complete.
 func (e *Engine) End() (finish func()) {
 	e.deps.Metrics.endpoints.Set(nil)
+	e.retries.Store(false) // no command or setting could end them any more
 	e.mu.Lock()
 	list := slices.Collect(maps.Values(e.endpoints))
 	e.deps.Edits = nil

@@ -296,12 +296,15 @@ func TestSecrets(t *testing.T) {
 // TestOnDeliver_Retries: a client that overloads the endpoint must get no message without its changes, and lose none.
 func TestOnDeliver_Retries(t *testing.T) {
 	const redact = `{"result":"ok","modifiers":{"topic":"redacted"}}`
+	withdrawn := make(chan struct{})
 	for name, row := range map[string]struct {
 		then func(*rig, *hook.Client)
 		want string
 	}{
 		"recovery":     {func(r *rig, _ *hook.Client) { r.answers(200, redact) }, "redacted"},
 		"disconnected": {func(_ *rig, c *hook.Client) { c.End() }, "refused"},
+		"plugin off":   {func(r *rig, _ *hook.Client) { r.e.End() }, "unchanged"},
+		"withdrawn":    {func(*rig, *hook.Client) { withdrawn <- struct{}{} }, "refused"},
 		"next":         {func(r *rig, _ *hook.Client) { _ = r.e.Configure(defaults()) }, "unchanged"},
 	} {
 		cfg, c, result := defaults(), client(mqtt.V5), make(chan string)
@@ -310,7 +313,7 @@ func TestOnDeliver_Retries(t *testing.T) {
 		r.register("on_deliver_m5", nil)
 		r.answers(503, "")
 		deliver := func(mayRetry bool) string {
-			switch v, d := r.hooks.OnDeliver(background, &hook.Deliver{Client: c, Message: &mqtt.Message{Topic: "a"}, MayRetry: mayRetry}); {
+			switch v, d := r.hooks.OnDeliver(background, &hook.Deliver{Client: c, Message: &mqtt.Message{Topic: "a"}, MayRetry: mayRetry, Withdrawn: withdrawn}); {
 			case v.Decision == hook.Deny:
 				return "refused"
 			case d != nil:
