@@ -96,7 +96,7 @@ func (c *Conn) callOnDeliver(most int, async bool) {
 		d.Message, d.QoS, d.Retain, d.Record = it.Message, it.Delivery.QoS, it.Delivery.Retain,
 			c.recorder(it.Message.Topic)
 		v, as := c.srv.MayDeliver(context.Background(), chain, &d)
-		if v.Decision == hook.Deny && !c.info.Ended() && !(q.Sent && it.Delivery.QoS == mqtt.ExactlyOnce) { // such a message is sent regardless
+		if v.Decision == hook.Deny && !c.info.Ended() && !(q.Sent && it.Delivery.QoS == mqtt.ExactlyOnce) { // the client may have such a message
 			c.recordDeliveryDrop(it.Message.Topic, v)
 		}
 		c.applyVerdict(q, session.Verdict{Drop: v.Decision == hook.Deny, Message: as}, blocks || n%verdictPage == 0)

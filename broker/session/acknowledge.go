@@ -136,11 +136,14 @@ func (m *Machine) pubcomp(p *packet.Pubcomp, b *store.Batch) error {
 	}
 	// An error here says that the client does not know the identifier: the message has reached it before,
 	// unless it was released without being sent, see retransmit.
-	if p.Code.IsError() && !m.fits(time.Time{}, &f.item.Delivery, f.out()) {
+	switch {
+	case p.Code.IsError() && f.sent == withheld:
+		m.end(f, mqtt.DropHook, b)
+	case p.Code.IsError() && !m.fits(time.Time{}, &f.item.Delivery, f.out()):
 		m.end(f, mqtt.DropTooLarge, b)
-		return nil
+	default:
+		m.complete(f, mqtt.Success, b)
 	}
-	m.complete(f, mqtt.Success, b)
 	return nil
 }
 

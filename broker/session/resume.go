@@ -66,6 +66,8 @@ func (m *Machine) refusesAgain(now time.Time, f *inflight) (reason mqtt.DropReas
 		return reason, false
 	case m.forbidden(&f.item):
 		return mqtt.DropNoPermission, true
+	case f.sent == withheld:
+		return mqtt.DropHook, true
 	default:
 		return mqtt.DropTooLarge, !m.fits(now, &f.item.Delivery, f.out())
 	}

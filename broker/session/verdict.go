@@ -84,13 +84,13 @@ func (f *inflight) undecided() bool {
 }
 
 // Decide sends or drops the message of q, if it is still the next one. A message in flight is sent
-// by the next Flow. b gets what is to be stored, see Flow.
+// or dropped by the next Flow. b gets what is to be stored, see Flow.
 func (m *Machine) Decide(now time.Time, q Undecided, a Verdict, b *store.Batch) {
 	if m.phase < Connected || m.phase == Ended {
 		return
 	}
 	if q.Sent {
-		m.decideResumed(now, q, a, b)
+		m.decideResumed(q, a)
 		return
 	}
 	if m.resume || !m.maySend(q.Item.Delivery.QoS) || m.overtakes(q.Item.Delivery.QoS) {
@@ -116,23 +116,18 @@ func (q *Undecided) matches(it mqtt.Queued) bool {
 		it.Delivery.SubscriptionID == d.SubscriptionID && it.Delivery.Share == d.Share
 }
 
-// decideResumed takes the verdict on a message in flight. A QoS 2 message cannot be dropped: the
-// client may hold its packet identifier, which must not name another message before both sides have
-// finished with it.
-//
-// Spec: MQTT 5.0 §4.3.3, §4.4.
-func (m *Machine) decideResumed(now time.Time, q Undecided, a Verdict, b *store.Batch) {
+// withheld is inflight.sent for a message that a plugin has refused.
+var withheld = new(mqtt.Message)
+
+// decideResumed takes the verdict on a message in flight. The original must not be sent in place of a refused or too large one, because the
+// plugin may have removed secrets from the first copy. refusesAgain finds both.
+func (m *Machine) decideResumed(q Undecided, a Verdict) {
 	f := m.st.window.find(seqID(q.seq))
 	if f == nil || f.seq != q.seq || f.onWire || !f.undecided() {
 		return
 	}
-	if a.Drop && q.Item.Delivery.QoS == mqtt.AtLeastOnce {
-		m.end(f, mqtt.DropHook, b)
-		m.paceDrop(now, &q.Item, b, 0)
-		return
-	}
-	f.decided = true
-	if a.Message != nil && !a.Drop && m.fits(time.Time{}, &f.item.Delivery, a.Message) { // [MQTT-3.1.2-24]
-		f.sent = a.Message
+	f.decided, f.sent = true, a.Message
+	if a.Drop {
+		f.sent = withheld
 	}
 }

@@ -97,11 +97,12 @@ func TestVerdicts_Rewritten(t *testing.T) {
 }
 
 // TestVerdicts_Restored: what the store says was in flight is asked about before
-// it is repeated. What is dropped then is completed, but not with QoS 2: its
-// identifier is the client's too.
+// it is repeated. What is refused or too large then is completed, or with QoS 2 released: its
+// identifier is the client's too. The original is never sent.
 func TestVerdicts_Restored(t *testing.T) {
-	for _, drop := range []bool{false, true} {
+	for _, answer := range []string{"rewrite", "drop", "too large"} {
 		m, _ := withVerdicts(t, nil)
+		m.maxPacket = 500
 		st := NewState(&mqtt.SessionKey{ClientID: "c"}, t0, 0)
 		var entries []store.Entry
 		for n := range uint64(4) {
@@ -120,7 +121,11 @@ func TestVerdicts_Restored(t *testing.T) {
 			if asked++; q.Sent != (q.Item.Number < 4) {
 				t.Errorf("number %d: Sent %v", q.Item.Number, q.Sent)
 			}
-			m.Decide(t0, q, Verdict{Drop: drop && q.Sent, Message: &mqtt.Message{Topic: fmt.Sprint("new", q.Item.Number)}}, &b)
+			changed := &mqtt.Message{Topic: fmt.Sprint("new", q.Item.Number)}
+			if answer == "too large" && q.Sent {
+				changed.Payload = make([]byte, m.maxPacket)
+			}
+			m.Decide(t0, q, Verdict{Drop: answer == "drop" && q.Sent, Message: changed}, &b)
 		}
 		var text string
 		for _, p := range received(t, m)[1:] {
@@ -132,11 +137,11 @@ func TestVerdicts_Restored(t *testing.T) {
 			}
 		}
 		want, completed := "new1#1 new2#2 new3#3 rel#4 new5#0 ", 0
-		if drop { // as stored, not as the answer to drop it would have it
-			want, completed = "a/b#2 rel#4 new5#0 ", 2
+		if answer != "rewrite" {
+			want, completed = "rel#2 rel#4 new5#0 ", 3
 		}
 		if text != want || asked != 4 || len(b.Ops) != completed {
-			t.Errorf("drop %v: got %q, want %q; %d questions, %d changes", drop, text, want, asked, len(b.Ops))
+			t.Errorf("%s: got %q, want %q; %d questions, %d changes", answer, text, want, asked, len(b.Ops))
 		}
 	}
 }
