@@ -14,6 +14,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
@@ -581,7 +582,7 @@ func NewTrusted(s *Server, name string) *Trusted {
 
 // Publish routes a message without blocking. Like a client that has read CONNACK, it lowers the QoS to
 // max_qos and clears RETAIN if retain_available is off. It returns a *Refusal for a message above the
-// limits on size and topic depth, and for one of QoS 1 or 2 with many receivers while their tenant's commits are far behind.
+// limits on size and topic depth, and for one of QoS 1 or 2 while its tenant's commits are far behind, sooner with many receivers.
 // With RETAIN that gets QoS 0 instead, as by Server.LimitFanout, which applies too. The caller must not change m afterwards.
 func (t *Trusted) Publish(now time.Time, m *mqtt.Message) error {
 	m.Owner = mqtt.Principal{} // m may be derived from the message of a client
@@ -592,7 +593,7 @@ func (t *Trusted) Publish(now time.Time, m *mqtt.Message) error {
 	if a := s.Tenants.Of(m.Mountpoint); a != nil && m.QoS > mqtt.AtMostOnce {
 		var scratch router.Batch
 		switch {
-		case !a.FarBehind() || s.Router.Candidates(m, &scratch) < wideWill:
+		case !a.FarBehind() || a.Uncommitted.Load() < maxTrustedBacklog && s.Router.Candidates(m, &scratch) < wideWill:
 			s.LimitFanout(m, &scratch)
 		case m.Retain: // the old value would stay
 			s.lowerQoS(m, errBehind)
@@ -607,7 +608,10 @@ func (t *Trusted) Publish(now time.Time, m *mqtt.Message) error {
 	return nil
 }
 
-var errBehind = errors.New("conn: the message has many receivers, and earlier messages of their tenant are not stored yet: publish less often, or with QoS 0")
+// maxTrustedBacklog is the tenancy.Account.Uncommitted, in bytes, from which Trusted.Publish also refuses a message with few receivers.
+const maxTrustedBacklog = 3 * tenancy.MaxCommitLoad
+
+var errBehind = errors.New("conn: too many earlier messages of the tenant are not stored yet: publish less often, or with QoS 0")
 
 // busyPause is the time between two checks of a busy store.
 const busyPause = 2 * time.Millisecond

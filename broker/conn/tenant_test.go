@@ -350,7 +350,9 @@ func TestTenant_WideMessageOfAScript(t *testing.T) {
 			{1 << 30, "wide", 1, false, true},
 			{1 << 30, "wide", 1, true, false},
 			{1 << 30, "wide", 0, false, false},
-			{1 << 30, "narrow", 1, false, false},
+			{9 << 20, "wide", 1, false, true},
+			{9 << 20, "narrow", 1, false, false},
+			{1 << 30, "narrow", 1, false, true},
 			{0, "wide", 1, false, false},
 		} {
 			b.Tenants.Of("acme").Uncommitted.Store(c.uncommitted)

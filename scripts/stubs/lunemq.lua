@@ -548,7 +548,7 @@ function vmq_api.disconnect_by_subscriber_id(subscriber_id, options) end
 ---@return string
 function vmq_api.reauthorize_subscriptions(username, subscriber_id, options) end
 
----Publishes a message without calling hooks. Returns false if it was not published: because it exceeds max_message_size, max_packet_size or topic_max_depth, because its tenant has too many commits in progress for a message with so many receivers, or because that could cause an endless loop: the hook on_offline_message, on_deliver or on_message_acked was called for a message that followed in the same way from another one.
+---Publishes a message without calling hooks. Returns false if it was not published: because it exceeds max_message_size, max_packet_size or topic_max_depth, because its tenant has too many commits in progress for a message of QoS 1 or 2, or because that could cause an endless loop: the hook on_offline_message, on_deliver or on_message_acked was called for a message that followed in the same way from another one.
 ---@param message table topic and payload; qos, retain, mountpoint and properties as in modifiers
 ---@return boolean
 function vmq_api.publish(message) end

@@ -153,6 +153,7 @@ func newAccount() *account {
 // size of a reservation.
 const (
 	sharedFrom  = 1 << 20
+	shareFrom   = 128 << 10 // replaces sharedFrom for calls with a Share, of which hundreds may wait for a server
 	sharedBlock = 256 << 10
 )
 
@@ -180,7 +181,11 @@ func (a *account) maxMemory() int64 {
 func (a *account) setUsed(n int64) {
 	a.memory, a.mark = a.maxMemory()-n, 0
 	if a.limits.Shared != nil {
-		a.mark = max(0, a.maxMemory()-sharedFrom)
+		free := int64(sharedFrom)
+		if a.limits.Shared.share != nil {
+			free = shareFrom
+		}
+		a.mark = max(0, a.maxMemory()-free)
 	}
 }
 

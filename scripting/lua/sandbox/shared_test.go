@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
 // TestShared: all calls in progress share one memory limit, and release their memory when they end.
@@ -33,6 +35,12 @@ func TestShared(t *testing.T) {
 	if err := run(small, 900_000); err != nil || shared.Used() != 0 {
 		t.Errorf("%v, %d bytes used by a small call", err, shared.Used())
 	}
+	hold := new(ledger.Ledger).Pool(ledger.Budget{}).Hold(ledger.Mountpoint("acme"))
+	small.Begin(context.Background(), Limits{Memory: 16 << 20, Shared: shared.Within(hold)})
+	if err := run(small, 900_000); err != nil || shared.Used() < 900_000-shareFrom {
+		t.Errorf("%v, %d bytes used by the same call of a tenant", err, shared.Used())
+	}
+	small.Close()
 	one, two := begin(), begin()
 	if err := run(one, 5<<20); err != nil || shared.Used() < 4<<20 || shared.Used() > 5<<20 {
 		t.Errorf("%v, %d bytes used", err, shared.Used())
