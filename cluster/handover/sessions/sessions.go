@@ -62,6 +62,8 @@ type registration struct {
 	then  func(fresh bool, err error)
 	began time.Time
 	epoch uint64 // that the coordinator has granted
+	// cleanStart is that of conn, which its owner may change while a last poll of await still runs.
+	cleanStart bool
 	// known is the stamp of the ownership record that this node had when it looked for the session.
 	known gossip.Stamp
 	// shadows is set if that record hides a persistent session of another node, see table.Table.Shadowed.
@@ -105,7 +107,7 @@ func (s *Sessions) Register(now time.Time, n *registry.Connection, then func(fre
 		then(false, members.ErrLeaves)
 		return
 	}
-	reg := &registration{name: format.SessionName(n.Info.Key), conn: n, then: then, began: now}
+	reg := &registration{name: format.SessionName(n.Info.Key), conn: n, then: then, began: now, cleanStart: n.CleanStart}
 	s.Table.Lock()
 	defer s.Table.Unlock()
 	if err := s.Wills.Admit(n.Info.Key.Mountpoint); err != nil && n.Will != nil {

@@ -41,7 +41,7 @@ func (s *Sessions) await(reg *registration, w *migrator.Wait, volatile bool, lat
 	w.Follow()
 	p := w.Progress()
 	volatile = s.endsWithConnection(reg, p.Owner, volatile, latest)
-	discards := (volatile || reg.conn != nil && reg.conn.CleanStart) && !p.HoldsShared
+	discards := (volatile || reg.cleanStart) && !p.HoldsShared
 	again := func(d time.Duration) {
 		time.AfterFunc(d, func() { s.Node.Go(func() { s.await(reg, w, volatile, latest) }) })
 	}
