@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -244,22 +245,36 @@ func TestConsumer_OtherMountpoint(t *testing.T) {
 	exact(t, s)
 }
 
+// largestCommit is a store that notes the size of its largest batch.
+type largestCommit struct {
+	store.Store
+	largest atomic.Int64
+}
+
+func (s *largestCommit) Commit(b *store.Batch, done func(error)) {
+	if size := int64(b.Size()); size > s.largest.Load() {
+		s.largest.Store(size)
+	}
+	s.Store.Commit(b, done)
+}
+
 // TestConsumer_CommitsDeadLettersInPages: one commit for all would need several times their size in memory.
 func TestConsumer_CommitsDeadLettersInPages(t *testing.T) {
 	for _, inOrder := range []bool{false, true} {
-		d := newDisk()
+		d := &largestCommit{Store: newDisk()}
 		_, s := open(t, d, Config{})
-		fill(s, 11, pageBytes/3)
+		for range 11 {
+			fill(s, 1, pageBytes/3)
+		}
 		c, entries := s.NewConsumer(ConsumerConfig{InOrder: inOrder}), all(s)
 		for _, e := range entries[1:] {
 			c.Reject(e, "bad")
 		}
-		d.commits = 0
 		check(c.Commit()) // in order, all wait for the first
 		c.Ack(entries[0])
 		check(c.Commit())
-		if stats := s.Stats(); d.commits < 4 || stats.Rejected != 10 || stats.Entries != 0 {
-			t.Errorf("in order: %v: %d commits, %+v", inOrder, d.commits, stats)
+		if stats := s.Stats(); d.largest.Load() > 2*pageBytes || stats.Rejected != 10 || stats.Entries != 0 {
+			t.Errorf("in order: %v: a commit of %d bytes, %+v", inOrder, d.largest.Load(), stats)
 		}
 	}
 }
