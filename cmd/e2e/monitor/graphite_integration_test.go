@@ -161,19 +161,32 @@ func (g *graphiteStack) stopCarbon() {
 	}
 }
 
-// get asks graphite-web.
+// shortWhisperFile matches the exceptions of graphite-web for a whisper file that is not complete.
+var shortWhisperFile = regexp.MustCompile(`CorruptWhisperFile|struct\.error`)
+
+// get sends a request to graphite-web. Carbon creates a whisper file in place, and until it is complete, every request that
+// matches it fails (findings/graphite-web-fails-while-carbon-creates.sh). get waits for that, and for no other error.
 func (g *graphiteStack) get(path string, form url.Values) []byte {
 	g.t.Helper()
-	resp, err := http.PostForm("http://127.0.0.1:"+g.w+path, form)
-	if err != nil {
-		g.t.Fatal(err)
+	exceptions := func() []byte {
+		text, _ := os.ReadFile(filepath.Join(g.dir, "log", "exception.log"))
+		return text
 	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode != http.StatusOK {
-		g.t.Fatalf("%s: %v %s\n%.2000s", path, err, resp.Status, body)
+	for deadline := time.Now().Add(30 * time.Second); ; <-time.After(100 * time.Millisecond) {
+		earlier := exceptions()
+		resp, err := http.PostForm("http://127.0.0.1:"+g.w+path, form)
+		if err != nil {
+			g.t.Fatal(err)
+		}
+		body, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		if err == nil && resp.StatusCode == http.StatusOK {
+			return body
+		}
+		if logged := bytes.TrimPrefix(exceptions(), earlier); !shortWhisperFile.Match(logged) || time.Now().After(deadline) {
+			g.t.Fatalf("%s: %v %s\n%.2000s\n%s", path, err, resp.Status, body, logged)
+		}
 	}
-	return body
 }
 
 // series is what render answers as JSON.
