@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -65,6 +66,8 @@ type FeedMessage struct {
 	Message *mqtt.Message
 	// Source and Number are for the reader, to recognize the message in Done.
 	Source, Number uint64
+	// Sent, if not nil, is called when the message is sent, under the rules of FeedReader.Done. Until then it may wait for on_deliver.
+	Sent func(now time.Time)
 }
 
 // FeedResult is what became of a message of a feed.

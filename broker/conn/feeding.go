@@ -407,6 +407,9 @@ func (c *Conn) sendFed(now time.Time, l *feedings, f *feeding) (sent int) {
 			continue
 		}
 		sent++
+		if o.message.Sent != nil {
+			o.message.Sent(now)
+		}
 		if d.QoS == mqtt.AtMostOnce {
 			l.finish(f, o.message, FeedResult{})
 			continue
@@ -507,7 +510,7 @@ func (c *Conn) decideFed(ctx context.Context, page []FeedMessage, qos mqtt.QoS) 
 			continue
 		}
 		v, as := c.srv.MayDeliver(context.Background(), chain,
-			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic), MayRetry: true, Withdrawn: ctx.Done()})
+			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic), Retry: ctx})
 		offers[i].verdict = (session.Verdict{Drop: v.Decision == hook.Deny, Message: as})
 		if v.Decision == hook.Deny && ctx.Err() == nil && !c.info.Ended() {
 			c.recordDeliveryDrop(m.Message.Topic, v)

@@ -80,7 +80,7 @@ func (c *Conn) callOnDeliverAsync() { c.callOnDeliver(0, true) }
 // one runs per connection. No lock is held meanwhile. After many messages, or if a plugin may block, another
 // goroutine continues.
 func (c *Conn) callOnDeliver(most int, async bool) {
-	d := hook.Deliver{Client: c.info, MayRetry: true}
+	d := hook.Deliver{Client: c.info, Retry: context.Background()}
 	for n := 1; ; n++ {
 		q, ok := c.nextUndecided()
 		if !ok {

@@ -327,11 +327,9 @@ type Deliver struct {
 	QoS     mqtt.QoS
 	Retain  bool
 	Record  Recorder
-	// MayRetry is set if the message stays queued during the call, and the verdict is ignored once the client has ended. So a plugin
-	// that fails may wait in Client.WaitContext and try again.
-	MayRetry bool
-	// Withdrawn, if set, is closed when the verdict is no longer needed although the client stays. It ends the retries.
-	Withdrawn <-chan struct{}
+	// Retry is set if the message stays queued during the call. A plugin that fails may then try again until Retry or Client.WaitContext
+	// ends, after which the verdict is ignored.
+	Retry context.Context
 
 	rewriter *rewriter // of the plugin that is being asked; may be nil
 }

@@ -355,14 +355,14 @@ func (h *Hooks) OnDeliver(ctx context.Context, d *hook.Deliver) (hook.Verdict, *
 	for {
 		v, r := compose(h, ctx, nameFor(d.Client, "on_deliver"), d, (*schema.Values).OnDeliver,
 			func(a *schema.Answer) *hook.DeliverResult { return a.Deliver })
-		if v.Outage == 0 || !d.MayRetry {
+		if v.Outage == 0 || d.Retry == nil {
 			return v, r
 		}
 		select {
 		case <-time.After(pauses.Next(firstRetry, lastRetry)):
 		case <-d.Client.WaitContext(ctx).Done():
 			return v, r
-		case <-d.Withdrawn:
+		case <-d.Retry.Done():
 			return v, r
 		}
 	}

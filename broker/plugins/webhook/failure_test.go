@@ -296,7 +296,7 @@ func TestSecrets(t *testing.T) {
 // TestOnDeliver_Retries: a client that overloads the endpoint must get no message without its changes, and lose none.
 func TestOnDeliver_Retries(t *testing.T) {
 	const redact = `{"result":"ok","modifiers":{"topic":"redacted"}}`
-	withdrawn := make(chan struct{})
+	var withdraw context.CancelFunc
 	for name, row := range map[string]struct {
 		then func(*rig, *hook.Client)
 		want string
@@ -304,7 +304,7 @@ func TestOnDeliver_Retries(t *testing.T) {
 		"recovery":     {func(r *rig, _ *hook.Client) { r.answers(200, redact) }, "redacted"},
 		"disconnected": {func(_ *rig, c *hook.Client) { c.End() }, "refused"},
 		"plugin off":   {func(r *rig, _ *hook.Client) { r.e.End() }, "unchanged"},
-		"withdrawn":    {func(*rig, *hook.Client) { withdrawn <- struct{}{} }, "refused"},
+		"withdrawn":    {func(*rig, *hook.Client) { withdraw() }, "refused"},
 		"next":         {func(r *rig, _ *hook.Client) { _ = r.e.Configure(defaults()) }, "unchanged"},
 	} {
 		cfg, c, result := defaults(), client(mqtt.V5), make(chan string)
@@ -312,8 +312,11 @@ func TestOnDeliver_Retries(t *testing.T) {
 		r := newRig(t, cfg)
 		r.register("on_deliver_m5", nil)
 		r.answers(503, "")
-		deliver := func(mayRetry bool) string {
-			switch v, d := r.hooks.OnDeliver(background, &hook.Deliver{Client: c, Message: &mqtt.Message{Topic: "a"}, MayRetry: mayRetry, Withdrawn: withdrawn}); {
+		queued, cancel := context.WithCancel(t.Context())
+		t.Cleanup(cancel)
+		withdraw = cancel
+		deliver := func(retry context.Context) string {
+			switch v, d := r.hooks.OnDeliver(background, &hook.Deliver{Client: c, Message: &mqtt.Message{Topic: "a"}, Retry: retry}); {
 			case v.Decision == hook.Deny:
 				return "refused"
 			case d != nil:
@@ -321,10 +324,10 @@ func TestOnDeliver_Retries(t *testing.T) {
 			}
 			return "unchanged"
 		}
-		if got := deliver(false); got != "refused" {
+		if got := deliver(nil); got != "refused" {
 			t.Errorf("a message that cannot wait is %s", got)
 		}
-		go func() { result <- deliver(true) }()
+		go func() { result <- deliver(queued) }()
 		for range 3 {
 			r.next()
 		}

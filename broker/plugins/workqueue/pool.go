@@ -127,7 +127,11 @@ func (p *pool) maintain(ctx context.Context, now time.Time, calls *sync.WaitGrou
 	}
 	for _, s := range p.sources {
 		for x := range s.held {
-			if now.Sub(x.began) >= timeout {
+			switch {
+			case now.Sub(x.began) < timeout:
+			case !x.sent: // no attempt: the worker has never seen it
+				p.settleLocked(x, unsent, "")
+			default:
 				p.settleLocked(x, timedOut, fmt.Sprintf("client %q did not acknowledge it within %v", x.to.clientID, timeout))
 			}
 		}
@@ -258,7 +262,7 @@ func (p *pool) take(ctx context.Context, s *source, r *request) {
 			continue
 		}
 		s.held[x] = struct{}{}
-		x.to.addLocked(x, broker.FeedMessage{Message: labelled(&a.entries[i], g.Attempt), Number: x.token})
+		x.to.addLocked(x, broker.FeedMessage{Message: labelled(&a.entries[i], g.Attempt), Number: x.token, Sent: x.noteSent})
 	}
 }
 

@@ -47,8 +47,16 @@ type delivery struct {
 	token          uint64 // identifies it in the pool
 	number, serial uint64 // see result
 	grant          grant
-	began          time.Time
+	began          time.Time // when it was taken, and then when it was sent
+	sent           bool
 	bytes          int64 // in subscriber.messages
+}
+
+// noteSent is broker.FeedMessage.Sent.
+func (d *delivery) noteSent(now time.Time) {
+	d.to.pool.mu.Lock()
+	defer d.to.pool.mu.Unlock()
+	d.began, d.sent = now, true
 }
 
 // labelled returns the message of a job with the user properties ts, id and attempt.

@@ -1,6 +1,7 @@
 package workqueue
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -34,7 +36,7 @@ func start(t *testing.T, o brokertest.Options) *rig {
 	if o.ACL == "" {
 		o.ACL = "topic #\ntopic read $queue/#\n"
 	}
-	o.Network, o.Plugins, o.Set = brokertest.Pipes(), []broker.Plugin{r.plugin}, append([]string{"queue.q.topic=jobs/+"}, o.Set...)
+	o.Network, o.Plugins, o.Set = brokertest.Pipes(), append(o.Plugins, r.plugin), append([]string{"queue.q.topic=jobs/+"}, o.Set...)
 	r.Broker = brokertest.Start(t, o)
 	r.publisher, _ = r.Connect(packet.Connect{ClientID: "publisher", CleanStart: true})
 	return r
@@ -116,6 +118,7 @@ func TestJobsWaitAndGoToOneSubscriberEach(t *testing.T) {
 		ack(a, 0, first[1])
 		r.receive(a, "5")
 		a.Close()
+		synctest.Wait() // its jobs return one at a time
 		ack(b, 0, second...)
 		again := r.receive(b, "1 5")
 		if p, _ := packet.DecodeProperties(again[0].Properties); len(p.UserProperties) != 3 || p.UserProperties[2] != (mqtt.UserProperty{Key: "attempt", Value: "2"}) {
@@ -228,6 +231,35 @@ func TestAStuckJobKeepsNoOtherInTheStore(t *testing.T) {
 		ack(w, 0, late...)
 		r.counts(counts{Subscribers: 2, Completed: 1, Failed: 1})
 	})
+}
+
+// slowHook is an on_deliver hook that waits until it is closed.
+type slowHook chan struct{}
+
+func (h slowHook) OnDeliver(context.Context, *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
+	<-h
+	return hook.Verdict{}, nil
+}
+
+func TestAckTimeoutRunsFromTheDelivery(t *testing.T) {
+	for _, outage := range []time.Duration{50 * time.Second, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			h := make(slowHook)
+			r := start(t, brokertest.Options{Plugins: []broker.Plugin{brokertest.Hooks("slow", h)},
+				Set: []string{"plugins.slow=on", "queue.q.ack_timeout=60", "queue.q.max_attempts=1"}})
+			r.publish("job")
+			w := r.worker(named("w"), 1)
+			<-time.After(outage)
+			close(h)
+			job := brokertest.Next[*packet.Publish](w)
+			if outage > time.Minute { // it was offered again meanwhile
+				ack(w, 0, brokertest.Next[*packet.Publish](w))
+			}
+			<-time.After(50 * time.Second)
+			ack(w, 0, job)
+			r.counts(counts{Subscribers: 1, Completed: 1})
+		})
+	}
 }
 
 func TestSubscribeErrors(t *testing.T) {
