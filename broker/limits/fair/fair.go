@@ -1,8 +1,11 @@
 package fair
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"sync"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
@@ -68,6 +71,17 @@ func (q *Queue[T]) Pop() (x T) {
 	return x
 }
 
+// PopReady is Pop for the next mountpoint that is ready. The others lose their turn. ok is false if none is.
+func (q *Queue[T]) PopReady(ready func(mountpoint string) bool) (x T, ok bool) {
+	for range q.turns {
+		if ready(q.turns[0]) {
+			return q.Pop(), true
+		}
+		q.turns = append(q.turns[1:], q.turns[0])
+	}
+	return x, false
+}
+
 // Slots has a semaphore for each mountpoint. In front of a queue that serves in the order of arrival, it bounds how many
 // callers of one mountpoint can be ahead of another's. Safe for concurrent use. The zero value is ready.
 type Slots struct {
@@ -94,4 +108,30 @@ func (s *Slots) Take(ctx context.Context, mountpoint string, limit int) (release
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// ErrBusy is the error of Slots.TakeForRequest if there was no slot in time.
+var ErrBusy = errors.New("the tenant's share of the connections is in use")
+
+// TakeForRequest is Take for a request to a server, which goes on working after the caller has given up. If ctx has a deadline, it waits for
+// half of the remaining time at most, and then returns ErrBusy: otherwise each request of a long queue would time out just after it is sent.
+// If ctx is canceled before release, the slot stays taken until the deadline.
+func (s *Slots) TakeForRequest(ctx context.Context, mountpoint string, limit int) (release func(), err error) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return s.Take(ctx, mountpoint, limit)
+	}
+	wait, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
+	defer cancel()
+	free, err := s.Take(wait, mountpoint, limit)
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), ErrBusy)
+	}
+	return func() {
+		if ctx.Err() == context.Canceled {
+			time.AfterFunc(time.Until(deadline), free)
+		} else {
+			free()
+		}
+	}, nil
 }

@@ -2,6 +2,7 @@ package fair
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,4 +39,42 @@ func TestSlots_LimitEachMountpoint(t *testing.T) {
 			t.Error("the slot was not released")
 		}
 	})
+}
+
+// However long the queue is, and whenever callers give up, the server has no more requests of a tenant than it has slots.
+func TestSlots_AbandonedRequestsDoNotOverloadTheServer(t *testing.T) {
+	for name, hangsUp := range map[string]bool{"timeout": false, "disconnect": true} {
+		synctest.Test(t, func(t *testing.T) {
+			var s Slots
+			var atServer, answered atomic.Int64
+			for range 1000 {
+				go func() {
+					ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+					defer cancel()
+					release, err := s.TakeForRequest(ctx, "a", 2)
+					if err != nil {
+						return
+					}
+					defer release()
+					if n := atServer.Add(1); n > 2 {
+						t.Errorf("%s: the server has %d requests", name, n)
+					}
+					answer := make(chan struct{})
+					time.AfterFunc(time.Second, func() { atServer.Add(-1); close(answer) })
+					if hangsUp {
+						cancel()
+					}
+					select {
+					case <-answer:
+						answered.Add(1)
+					case <-ctx.Done():
+					}
+				}()
+				<-time.After(20 * time.Millisecond)
+			}
+			if <-time.After(time.Minute); !hangsUp && answered.Load() < 40 {
+				t.Errorf("only %d requests were answered in 20 seconds", answered.Load())
+			}
+		})
+	}
 }

@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/fair"
 )
 
 // Limits of responses in bytes. maxWithPayload is for responses with a payload: the largest MQTT
@@ -48,6 +50,10 @@ func (e *Engine) call(ctx context.Context, t *target, tenant string, body []byte
 		s.cancelled.Add(1)
 		s.total.Cancelled.Inc(1)
 		return nil, 0, errGone
+	case err == fair.ErrBusy:
+		s.timeouts.Add(1)
+		s.total.Timeouts.Inc(1)
+		err = fmt.Errorf("%w: %w; make the endpoint faster, or raise webhooks.pool_max_connections", errTimeout, err)
 	case within.Err() != nil:
 		s.timeouts.Add(1)
 		s.total.Timeouts.Inc(1)
@@ -86,7 +92,7 @@ func (e *Engine) awaitShare(ctx context.Context, t *target, key string, connecti
 	if err != nil {
 		return nil, plain(err)
 	}
-	return e.requests.Take(ctx, key+"\x00"+u.Host, max(1, connections))
+	return e.requests.TakeForRequest(ctx, key+"\x00"+u.Host, max(1, connections))
 }
 
 func (e *Engine) post(ctx context.Context, t *target, tenant string, body []byte) ([]byte, time.Duration, error) {

@@ -21,7 +21,7 @@ type Config struct {
 	// Hooks are called in the order of their names.
 	Hooks map[string]HookConfig `key:"webhooks.NAME" reload:"live" doc:"Webhooks: hooks that are called as HTTP requests."`
 
-	MaxConnections int           `key:"webhooks.pool_max_connections" default:"100" range:"1..100000" unit:"connections" reload:"live" doc:"Maximum number of connections to one endpoint. Further requests wait for a connection, up to their response_timeout. A tenant gets three quarters, and its further notifications stay queued. With webhooks.on_deliver_error = retry, on_deliver gets two thirds and waits without a limit."`
+	MaxConnections int           `key:"webhooks.pool_max_connections" default:"100" range:"1..100000" unit:"connections" reload:"live" doc:"Maximum number of connections to one endpoint. Further requests wait for a connection, up to their response_timeout. A tenant gets three quarters; its further requests wait for half of that time, and its further notifications stay queued. With webhooks.on_deliver_error = retry, on_deliver gets two thirds and waits without a limit."`
 	IdleTimeout    time.Duration `key:"webhooks.pool_timeout" default:"60000" unit:"ms" range:"0..24h" reload:"live" doc:"How long an idle connection is kept. 0 = for as long as the endpoint keeps it."`
 	Security       Security
 

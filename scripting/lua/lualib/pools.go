@@ -80,10 +80,10 @@ func (p *Pools[O, C]) Use(ctx context.Context, name string) (client C, release f
 	if tenant == "" {
 		return one.client, drop, nil
 	}
-	leave, err := one.tenants.Take(ctx, tenant, one.share)
+	leave, err := one.tenants.TakeForRequest(ctx, tenant, one.share)
 	if err != nil {
 		drop()
-		return client, nil, fmt.Errorf("the tenant's %d connections of the pool %q are busy: %w", one.share, clip(name), err)
+		return client, nil, fmt.Errorf("waiting for one of the tenant's %d connections of the pool %q: %w", one.share, clip(name), err)
 	}
 	return one.client, func() {
 		leave()
