@@ -150,7 +150,11 @@ func (c *callbacks) run(previous <-chan struct{}) {
 		if t != nil {
 			wait := time.Until(due)
 			if wait <= 0 {
-				c.fire(t)
+				if c.version.engine.mayCall(c.version, t.Mountpoint) {
+					c.fire(t)
+				} else {
+					c.resources.Postpone(t.Mountpoint, readyPause)
+				}
 				continue
 			}
 			sleep.Reset(wait)

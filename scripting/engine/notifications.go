@@ -58,21 +58,30 @@ func (q *queue) put(n notification) (idle, ok bool) {
 	return idle, true
 }
 
-// next returns the next notification. If there is none, the worker exits.
-func (q *queue) next() (n notification, ok bool) {
+// next returns the next notification of a tenant that is ready. If there is none, waiting reports whether others have some.
+// Otherwise the worker exits.
+func (q *queue) next(ready func(tenant string) bool) (n notification, ok, waiting bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.waiting.Len() == 0 {
-		q.served = false
-		return n, false
-	}
-	return q.waiting.Pop(), true
+	q.served = q.waiting.Len() > 0
+	n, ok = q.waiting.PopReady(ready)
+	return n, ok, q.served
 }
 
-func (q *queue) serve() {
-	for n, ok := q.next(); ok; n, ok = q.next() {
-		n.call()
-		n.memory.Close()
+// readyPause is the time after which a worker asks again whether a tenant is ready.
+const readyPause = 2 * time.Millisecond
+
+func (q *queue) serve(ready func(tenant string) bool) {
+	for {
+		switch n, ok, waiting := q.next(ready); {
+		case ok:
+			n.call()
+			n.memory.Close()
+		case waiting:
+			<-time.After(readyPause)
+		default:
+			return
+		}
 	}
 }
 
@@ -157,6 +166,12 @@ func (o *observers) close(scripts []*Script) {
 	}
 }
 
+// mayCall reports whether a version, which may be nil, should now be called in the background for a tenant. lunemq.publish cannot wait,
+// so the calls of a script that may publish wait for the tenant's commits instead.
+func (e *core) mayCall(v *version, tenant string) bool {
+	return tenant == "" || v == nil || !v.hasSideEffects || e.deps.Backlogged == nil || !e.deps.Backlogged(tenant)
+}
+
 // inBackground runs f in a goroutine of its own. It creates missing Lua states, which would take too long
 // on a loop. After close it does nothing.
 func (o *observers) inBackground(f func()) (started bool) {
@@ -192,7 +207,7 @@ func (o *observers) enqueue(s *Script, key mqtt.SessionKey, fill func(*schema.Va
 		}, memory})
 	}
 	if idle {
-		o.done.Go(l.serve)
+		o.done.Go(func() { l.serve(func(tenant string) bool { return o.engine.mayCall(s.current.Load(), tenant) }) })
 	}
 	if !ok {
 		done()

@@ -2,6 +2,9 @@ package engine
 
 import (
 	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +15,8 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/scripting/lua/authcache"
+	"github.com/lunemq/lunemq/scripting/lua/luaconv"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 	"github.com/lunemq/lunemq/scripting/wasm/wasmtest"
@@ -53,9 +58,42 @@ func TestNotifications_TenantsTakeTurns(t *testing.T) {
 	memory := pool.Hold(ledger.Mountpoint("beta"))
 	memory.Charge(1)
 	l.put(notification{func() { position = calls }, memory})
-	if l.serve(); position != 1 || calls != queueLength || pool.Used() != 0 {
+	if l.serve(func(string) bool { return true }); position != 1 || calls != queueLength || pool.Used() != 0 {
 		t.Errorf("the other tenant came after %d of %d calls, and %d bytes are charged", position, calls, pool.Used())
 	}
+}
+
+// Hooks and timers that may publish wait for the commits of their own tenant, and only for those.
+func TestBackground_WaitsForTheCommitsOfItsTenant(t *testing.T) {
+	r := &rig{t: t, dir: t.TempDir(), metrics: new(Metrics)}
+	r.write("a.lua", say+`hooks = {
+		on_publish = function(m) say("notified " .. m.client_id) if m.topic == "copy" then lunemq.publish{topic = "t", payload = ""} end end,
+		auth_on_publish = function(m) timer.after(0, function() say("timer " .. m.client_id) end) end}`)
+	var backlogged atomic.Bool
+	backlogged.Store(true)
+	log := slog.New(slog.NewTextHandler(&r.log, nil))
+	d := Deps{Log: log, Metrics: r.metrics, Host: &lualib.Host{Log: log, Cache: authcache.New(), Secrets: luaconv.NewObfuscation("")},
+		Backlogged: func(mountpoint string) bool { return mountpoint == "acme" && backlogged.Load() }}
+	_, d.Notifications = tenantPool(0)
+	var err error
+	if r.Engine, err = Start(defaults(r.dir), d); err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	r.publish(acme, "t")
+	(*Hooks)(r.Engine).OnPublish(&hook.Publish{Client: acme, Message: &mqtt.Message{Topic: "t"}})
+	for i := range 10 * queues { // so that one of them has the same worker
+		other := &hook.Client{Key: mqtt.SessionKey{Mountpoint: "beta", ClientID: fmt.Sprint("beta", i, ".")}, Version: mqtt.V311}
+		(*Hooks)(r.Engine).OnPublish(&hook.Publish{Client: other, Message: &mqtt.Message{Topic: "t"}})
+		r.logged("notified " + other.Key.ClientID)
+	}
+	r.publish(beta, "t")
+	r.logged("timer beta")
+	if strings.Contains(r.log.String(), "acme") {
+		t.Errorf("a call has not waited: %q", r.says())
+	}
+	backlogged.Store(false)
+	r.logged("notified acme", "timer acme")
 }
 
 func TestPool_TenantDoesNotFillTheQueue(t *testing.T) {

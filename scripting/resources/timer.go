@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/quota"
 )
 
 // Limits of timers.
@@ -96,7 +97,7 @@ func (p *Port) Start(when Schedule, callback any, retained int64) (id int64, err
 			return s.initial[t.ordinal].ID, nil
 		}
 	case s.halted:
-	case len(s.pending) >= s.maxTimers(), t.memory != nil && t.memory.Reserve(max(retained, s.host.TimerBytes())) != nil:
+	case !s.hasRoomLocked(t), t.memory != nil && t.memory.Reserve(max(retained, s.host.TimerBytes())) != nil:
 		s.host.Stats.TimersRefused.Inc(1)
 		return 0, nil
 	default:
@@ -105,6 +106,15 @@ func (p *Port) Start(when Schedule, callback any, retained int64) (id int64, err
 		s.scheduleLocked(t)
 	}
 	return t.ID, nil
+}
+
+// hasRoomLocked reports whether the script may have another timer. A tenant gets a share of what all others leave.
+func (s *Set) hasRoomLocked(t *Timer) bool {
+	free := int64(s.maxTimers() - len(s.pending))
+	if own := s.lanes[t.Mountpoint]; own != nil && t.memory != nil {
+		return quota.May(int64(len(own.queue)), free)
+	}
+	return free > 0
 }
 
 // Cancel stops a timer of the version, whichever state has started it. It reports whether the timer was pending.
@@ -182,21 +192,41 @@ func (s *Set) First() (*Timer, time.Time) {
 	if first == nil {
 		return nil, time.Time{}
 	}
-	return first.queue[0], first.queue[0].due
+	return first.queue[0], first.due()
 }
 
 // lane has the scheduled timers of a mountpoint, at least one.
 type lane struct {
 	queue timerQueue
-	turn  uint64 // Set.turns when it began, or when its last timer fired
+	turn  uint64    // Set.turns when it began, or when its last timer fired
+	pause time.Time // until when it is postponed
+}
+
+func (l *lane) due() time.Time {
+	if due := l.queue[0].due; due.After(l.pause) {
+		return due
+	}
+	return l.pause
 }
 
 func (l *lane) precedes(other *lane, now time.Time) bool {
-	heads := timerQueue{l.queue[0], other.queue[0]}
-	if heads[0].due.Before(now) && heads[1].due.Before(now) && l.turn != other.turn {
+	own, others := l.due(), other.due()
+	switch {
+	case own.Before(now) && others.Before(now) && l.turn != other.turn:
 		return l.turn < other.turn
+	case !own.Equal(others):
+		return own.Before(others)
 	}
-	return heads.Less(0, 1)
+	return timerQueue{l.queue[0], other.queue[0]}.Less(0, 1)
+}
+
+// Postpone keeps the timers of a mountpoint from being due for some time.
+func (s *Set) Postpone(mountpoint string, d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l := s.lanes[mountpoint]; l != nil {
+		l.pause = s.host.Now().Add(d)
+	}
 }
 
 // Fire ends a timer that is due, or schedules its next call. It reports whether the callback must be called: not if the

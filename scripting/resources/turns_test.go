@@ -3,6 +3,9 @@ package resources
 import (
 	"testing"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
 func TestTimers_MountpointsTakeTurns(t *testing.T) {
@@ -24,5 +27,32 @@ func TestTimers_MountpointsTakeTurns(t *testing.T) {
 	}
 	if order != "ababaa" {
 		t.Errorf("got the order %s", order)
+	}
+}
+
+func TestTimers_TenantLeavesSomeOfWhatOthersLeave(t *testing.T) {
+	host, pool := NewHost(time.Now, nil), new(ledger.Ledger).Pool(ledger.Budget{})
+	host.TimerBytes, host.Timers = func() int64 { return 1 }, func(mountpoint string) *ledger.Hold {
+		if mountpoint == "" {
+			return nil
+		}
+		return pool.Hold(mqtt.Principal{})
+	}
+	p := host.NewSet("s", func() int { return 1000 }, func(int) {}).NewPort()
+	p.Loaded()
+	for _, c := range []struct {
+		mountpoint  string
+		tries, want int
+	}{{"", 500, 500}, {"acme", 1000, 450}, {"beta", 10, 10}, {"", 100, 40}} {
+		started := 0
+		p.Caller.Mountpoint = c.mountpoint
+		for range c.tries {
+			if id, _ := p.Start(Schedule{Delay: time.Hour}, nil, 0); id != 0 {
+				started++
+			}
+		}
+		if started != c.want {
+			t.Errorf("%q has started %d timers, want %d", c.mountpoint, started, c.want)
+		}
 	}
 }

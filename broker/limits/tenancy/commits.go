@@ -32,6 +32,10 @@ func (a *Account) Overcommitted(more int) bool {
 	return load+int64(more) >= MaxCommitLoad
 }
 
+// Backlogged reports whether work that follows from the tenant's traffic, and stores more, should wait. Its publishers have paused before,
+// so they cannot starve that work. It is false for nil.
+func (a *Account) Backlogged() bool { return a != nil && a.CommitLoad() >= 3*MaxCommitLoad/2 }
+
 // AwaitCommits waits while the tenant is Overcommitted, or returns the error of ctx. It returns at once for nil.
 func (a *Account) AwaitCommits(ctx context.Context) error {
 	const pause = 2 * time.Millisecond

@@ -2,13 +2,17 @@ package lualib
 
 import (
 	"errors"
+	"fmt"
 	"maps"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 )
 
 func TestKV_Expiry(t *testing.T) {
@@ -99,7 +103,7 @@ func (m *memoryRecords) after(d time.Duration, next error) (records int, result 
 func (m *memoryRecords) open(t *testing.T) *rig {
 	r := newRig(t)
 	var err error
-	if r.KV, err = OpenKV(&r.Config, m, func(err error) { m.mu.Lock(); m.result = err; m.mu.Unlock() }); err != nil {
+	if r.KV, err = OpenKV(&r.Config, m, nil, func(err error) { m.mu.Lock(); m.result = err; m.mu.Unlock() }); err != nil {
 		t.Fatal(err)
 	}
 	return r
@@ -153,4 +157,103 @@ func TestKV_EachTenantPaysForItsValues(t *testing.T) {
 	if pool.Used() != 0 {
 		t.Errorf("still charged: %v", pool.Charges())
 	}
+}
+
+// Neither restarts, nor unsaved changes, nor the rows of other clients let a tenant fill the tables.
+func TestKV_TenantLeavesRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, cfg := &memoryRecords{records: map[string][]byte{}}, &Config{KVMaxMemory: 1 << 20}
+		key := func(i int) string { return fmt.Sprint(i, strings.Repeat("k", 1000)) }
+		rows := 0
+		for restart := range 4 {
+			l := &ledger.Ledger{IsTenant: func(mountpoint string) bool { return mountpoint != "" }}
+			pool := l.Pool(ledger.Budget{})
+			k, err := OpenKV(cfg, m, fair.All(pool), func(error) {})
+			if err != nil {
+				t.Fatal(err)
+			}
+			l.Pool(ledger.Budget{Free: k.Free})
+			k.Tenants = func(mountpoint string) *ledger.Hold {
+				if mountpoint == "" {
+					return nil
+				}
+				return fair.All(pool).Hold(mountpoint)
+			}
+			table, _ := k.ensure("t", "set")
+			table.configure(nil, new(true))
+			insert := func(mountpoint, key string, value any) bool {
+				ok, _ := table.insert(mountpoint, []Entry{{key, value}}, false, 0)
+				return ok
+			}
+			leavesRoom := func(when string) {
+				t.Helper()
+				if !insert("beta", "other", strings.Repeat("v", 20_000)) {
+					t.Fatalf("%s, after %d restarts: %d bytes are free", when, restart, k.Free())
+				}
+				table.delete("other")
+			}
+			insert("", "operator", strings.Repeat("v", 500_000))
+			for insert("acme", key(rows), 1.0) {
+				rows++
+			}
+			leavesRoom("at its share")
+			m.after(saveInterval, errors.New("the disk is full"))
+			for i := range rows {
+				insert("acme", key(i), 2.0)
+			}
+			leavesRoom("after it has rewritten its rows")
+			if restart == 3 {
+				for i := range 3 * rows {
+					table.delete(key(i))
+					insert("acme", key(rows+i), 1.0)
+					m.after(saveInterval/10, errors.New("the disk is full"))
+				}
+				leavesRoom("after it has deleted rows")
+				table.clear()
+			}
+			m.after(0, nil)
+			m.after(saveInterval, nil)
+			if restart == 3 && (pool.Used() != 0 || k.used.Load() != kvTableCost+1 || len(m.records) != 0) {
+				t.Errorf("left: %v, %d bytes, %d records", pool.Charges(), k.used.Load(), len(m.records))
+			}
+		}
+	})
+}
+
+// On a low disk, a tenant's rows are saved at the rate of its other commits, and new ones are refused.
+func TestKV_TenantOnALowDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, pool := &memoryRecords{records: map[string][]byte{}}, new(ledger.Ledger).Pool(ledger.Budget{})
+		k, err := OpenKV(&Config{KVMaxMemory: 64 << 20}, m, nil, func(error) {})
+		if err != nil {
+			t.Fatal(err)
+		}
+		k.Tenants, k.Accounts = fair.All(pool), &tenancy.Accounts{DiskRest: func() time.Duration { return 1900 * time.Millisecond }}
+		k.Accounts.Update(map[string]*tenancy.Limits{"acme": {}, "beta": {}})
+		table, _ := k.ensure("t", "set")
+		table.configure(nil, new(true))
+		insert := func(tenant string, key int) error {
+			_, err := table.insert(tenant, []Entry{{fmt.Sprint(tenant, key), strings.Repeat("v", 1<<20)}}, false, 0)
+			return err
+		}
+		for i := range 20 {
+			_ = insert("acme", i)
+		}
+		if n, _ := m.after(saveInterval, nil); n != 6 {
+			t.Errorf("%d MB were saved at once", n)
+		}
+		_ = insert("beta", 0)
+		if n, _ := m.after(saveInterval, nil); n != 7 {
+			t.Errorf("got %d records, want one more, of the other tenant", n)
+		}
+		k.CheckDisk = func(string, int64) error { return ledger.ErrDiskMargin }
+		if err := insert("acme", 20); err != ledger.ErrDiskMargin {
+			t.Errorf("got %v", err)
+		}
+		k.Save()
+		if n, _ := m.after(0, nil); n != 21 {
+			t.Errorf("%d records were saved at the stop", n)
+		}
+		m.after(time.Minute, nil)
+	})
 }

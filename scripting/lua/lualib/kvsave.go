@@ -11,6 +11,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 )
 
 // Records stores the rows of persistent tables. broker.Host implements it.
@@ -36,12 +39,13 @@ type kvSaver struct {
 }
 
 // OpenKV returns tables for Host.KV, with the persistent ones that records has. They are loaded even if they exceed
-// script.kv_max_memory. report is called with the result of each attempt to save changes; failed ones are repeated.
-func OpenKV(cfg *Config, records Records, report func(error)) (*KV, error) {
+// script.kv_max_memory, and charged in owners to the tenants that wrote them. report is called with the result of each attempt to save
+// changes; failed ones are repeated.
+func OpenKV(cfg *Config, records Records, owners fair.Pool, report func(error)) (*KV, error) {
 	s := newKV(int64(cfg.kvMaxMemory()), nil)
 	var damaged error
 	err := records.LoadRecords(func(name string, value []byte) {
-		if err := s.load(value); err != nil {
+		if err := s.load(value, owners); err != nil {
 			damaged = fmt.Errorf("record %s: %w", name, err)
 		}
 	})
@@ -54,98 +58,157 @@ func OpenKV(cfg *Config, records Records, report func(error)) (*KV, error) {
 	return s, nil
 }
 
-// changed notes that the record of a key is out of date. The note counts as memory, so that notes cannot pile up while
-// the store fails. t.mu must be held for writing.
-func (t *kvTable) changed(key any) {
-	if t.persistent && t.store.saver != nil {
-		t.noteUnsaved(key)
-	}
-}
-
-func (t *kvTable) noteUnsaved(key any) {
-	if _, noted := t.unsaved[key]; noted {
+// changed notes that the record of a key is out of date. removed is its row if that has been removed, otherwise nil. Until the record is
+// deleted, its key stays charged to those who wrote it, so that notes cannot pile up. t.mu must be held for writing.
+func (t *kvTable) changed(key any, removed *kvRow) {
+	if !t.persistent || t.store.saver == nil {
+		t.store.free(removed)
 		return
 	}
-	if t.unsaved == nil {
-		t.unsaved = map[any]struct{}{}
+	if removed != nil {
+		t.store.used.Add(keyCost(key) - removed.cost())
+		removed.values = nil
+		for _, h := range removed.holds {
+			h.Release(h.Size() - holdCost - keyCost(key))
+		}
 	}
-	t.unsaved[key] = struct{}{}
-	t.store.used.Add(keyCost(key))
+	t.store.free(t.unsaved[key])
+	t.noteUnsaved(key, removed)
+}
+
+func (t *kvTable) noteUnsaved(key any, removed *kvRow) {
+	if t.unsaved == nil {
+		t.unsaved = map[any]*kvRow{}
+	}
+	t.unsaved[key] = removed
 	if s := t.store; !s.saver.scheduled.Swap(true) {
 		time.AfterFunc(saveInterval, func() {
 			s.saver.scheduled.Store(false)
-			s.Save()
+			s.save(true)
 		})
 	}
 }
 
 // Save writes the changes of persistent tables, and returns when that has succeeded or failed. k must be a result of OpenKV.
-func (k *KV) Save() {
+func (k *KV) Save() { k.save(false) }
+
+// save is Save. If paced is set, it leaves the rows of tenants that are tenancy.Account.Backlogged for the next time.
+func (k *KV) save(paced bool) {
 	k.saver.mu.Lock()
 	defer k.saver.mu.Unlock()
 	var failure error
 	attempted := false
 	for _, t := range k.all() {
-		rows := t.takeUnsaved()
-		for len(rows) > 0 && failure == nil {
-			n, changes := t.encode(rows)
-			attempted, failure = true, k.saver.records.SaveRecords(changes)
+		notes, postponed := t.takeUnsaved(), map[any]*kvRow{}
+		for len(notes) > 0 && failure == nil {
+			c := kvCommit{changes: map[string][]byte{}, charges: map[*tenancy.Account]int64{}}
+			for key, removed := range notes {
+				if !t.addRecord(&c, key, paced) {
+					postponed[key] = removed
+					delete(notes, key)
+				} else if c.size >= maxSaveBytes {
+					break
+				}
+			}
+			if len(c.keys) == 0 {
+				break
+			}
+			attempted, failure = true, c.submit(k.saver.records)
 			if failure == nil {
-				rows = rows[n:]
+				for _, key := range c.keys {
+					k.free(notes[key])
+					delete(notes, key)
+				}
 			}
 		}
-		t.mu.Lock()
-		for _, r := range rows {
-			t.noteUnsaved(r.key)
-		}
-		t.mu.Unlock()
+		t.restoreUnsaved(postponed)
+		t.restoreUnsaved(notes)
 	}
 	if attempted {
 		k.saver.report(failure)
 	}
 }
 
-// takeUnsaved returns the rows whose records are out of date. Those to delete have no values.
-func (t *kvTable) takeUnsaved() (rows []kvRow) {
+// takeUnsaved removes and returns kvTable.unsaved.
+func (t *kvTable) takeUnsaved() (notes map[any]*kvRow) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for key := range t.unsaved {
-		row := kvRow{key: key}
-		if r := t.rows[key]; r != nil && t.persistent {
-			row = *r
+	notes, t.unsaved = t.unsaved, nil
+	return notes
+}
+
+// restoreUnsaved gives back the notes of takeUnsaved that could not be saved.
+func (t *kvTable) restoreUnsaved(notes map[any]*kvRow) {
+	for key, removed := range notes {
+		t.mu.Lock()
+		if _, newer := t.unsaved[key]; newer {
+			t.store.free(removed)
+		} else {
+			t.noteUnsaved(key, removed)
 		}
-		rows = append(rows, row)
-		t.store.used.Add(-keyCost(key))
+		t.mu.Unlock()
 	}
-	t.unsaved = nil
-	return rows
 }
 
 // rowFormat is the first byte of a record. The name of the table, its type, the key, the values as a table, and the
-// expiry in 8 bytes follow.
+// expiry in 8 bytes follow, and then the mountpoint and the charge of each tenant that has written a value.
 const rowFormat = 1
 
-// encode returns the records of the first n rows.
-func (t *kvTable) encode(rows []kvRow) (n int, changes map[string][]byte) {
-	changes = map[string][]byte{}
-	for size := 0; n < len(rows) && size < maxSaveBytes; n++ {
-		r, key := &rows[n], rows[n].key
-		if key == 0.0 { // -0 is the same key
-			key = 0.0
-		}
-		sum := sha256.Sum256(appendValue(appendValue(nil, t.name), key))
-		var record []byte
-		if r.values != nil {
-			record = []byte{rowFormat}
-			for _, v := range []any{t.name, t.kind, key, &Table{Items: r.values}} {
-				record = appendValue(record, v)
-			}
-			record = binary.BigEndian.AppendUint64(record, uint64(r.expires))
-		}
-		changes[hex.EncodeToString(sum[:16])] = record
-		size += len(record) + costEntry
+// kvCommit has the changes for one call of SaveRecords.
+type kvCommit struct {
+	changes map[string][]byte
+	keys    []any
+	size    int64
+	charges map[*tenancy.Account]int64 // the parts of size that are of tenants
+}
+
+// submit saves the changes, which count as commits of their tenants.
+func (c *kvCommit) submit(records Records) error {
+	for a, bytes := range c.charges {
+		a.Surcharge.Add(bytes)
+		defer a.UntilCommitted(bytes)(nil)
 	}
-	return n, changes
+	return records.SaveRecords(c.changes)
+}
+
+// addRecord adds the present record of a key to c, or its deletion. It returns false instead if paced is set and the row must wait.
+func (t *kvTable) addRecord(c *kvCommit, key any, paced bool) bool {
+	var values []any
+	var end []byte
+	var payer *tenancy.Account
+	t.mu.RLock()
+	if r := t.rows[key]; r != nil && t.persistent {
+		values, end = r.values, binary.BigEndian.AppendUint64(nil, uint64(r.expires))
+		for _, h := range r.holds {
+			end = appendValue(appendValue(end, fair.Tenant(h)), float64(h.Size()))
+		}
+		if len(r.holds) > 0 && t.store.Accounts != nil {
+			payer = t.store.Accounts.Of(fair.Tenant(r.holds[len(r.holds)-1]))
+		}
+	}
+	t.mu.RUnlock()
+	if paced && payer.Backlogged() {
+		return false
+	}
+	c.keys = append(c.keys, key)
+	if key == 0.0 { // -0 is the same key
+		key = 0.0
+	}
+	var record []byte
+	if values != nil {
+		record = []byte{rowFormat}
+		for _, v := range []any{t.name, t.kind, key, &Table{Items: values}} {
+			record = appendValue(record, v)
+		}
+		record = append(record, end...)
+	}
+	sum, size := sha256.Sum256(appendValue(appendValue(nil, t.name), key)), int64(len(record)+costEntry)
+	c.changes[hex.EncodeToString(sum[:16])] = record
+	c.size += size
+	if payer != nil {
+		c.charges[payer] += size
+	}
+	return true
 }
 
 // appendValue appends a result of Copy: a letter for its type, and its content.
@@ -200,7 +263,7 @@ func (r *reader) storedValue() any {
 }
 
 // load adds the row of a record. k is not in use yet.
-func (k *KV) load(record []byte) (err error) {
+func (k *KV) load(record []byte, owners fair.Pool) (err error) {
 	defer func() {
 		switch problem := recover().(type) {
 		case nil:
@@ -228,6 +291,15 @@ func (k *KV) load(record []byte) (err error) {
 		k.used.Add(kvTableCost + int64(len(name)))
 	}
 	t.set(key, values.Items, int64(r.number(8)))
-	k.used.Add(t.rows[key].cost())
+	row := t.rows[key]
+	k.used.Add(row.cost())
+	for r.at < len(r.in) {
+		tenant, _ := r.storedValue().(string)
+		bytes, _ := r.storedValue().(float64)
+		if hold := owners.Hold(tenant); hold != nil {
+			hold.Charge(int64(bytes))
+			row.holds = append(row.holds, hold)
+		}
+	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 )
 
 // KV has the tables of the library kv. Safe for concurrent use. No other lock is taken while its locks are held,
@@ -22,6 +23,10 @@ import (
 type KV struct {
 	// Tenants, if set before the first call, has the memory of the rows that calls for tenants write.
 	Tenants fair.Pool
+	// Accounts, if set, paces the saving of a tenant's rows like its other commits. CheckDisk, if set, is asked before a tenant adds
+	// n bytes to a persistent table.
+	Accounts  *tenancy.Accounts
+	CheckDisk func(tenant string, n int64) error
 
 	max   int64
 	used  atomic.Int64 // bytes
@@ -55,7 +60,7 @@ type kvTable struct {
 	expiring   expiryHeap
 	ttl        time.Duration // default, 0 = never
 	persistent bool
-	unsaved    map[any]struct{} // keys whose records in the store are out of date
+	unsaved    map[any]*kvRow // keys whose records in the store are out of date, with the row if it was removed
 }
 
 // kvRow is a key with its values.
@@ -64,7 +69,7 @@ type kvRow struct {
 	values  []any          // at least one; the elements are immutable
 	expires int64          // as KV.now, 0 = never
 	index   int            // in kvTable.expiring, if expires is not 0
-	holds   []*ledger.Hold // in KV.Tenants, one for each tenant that has written a value since the start
+	holds   []*ledger.Hold // in KV.Tenants, one for each tenant that has written a value
 }
 
 // expiryHeap has the row that expires first at its top. It implements heap.Interface.
@@ -123,6 +128,12 @@ func (r *kvRow) cost() int64 {
 	return n
 }
 
+// holdCost is the memory that a tenant pays for a row in addition: that of the Hold, and of the note that the row is unsaved.
+const holdCost = 128
+
+// Free returns the bytes that are left of script.kv_max_memory.
+func (k *KV) Free() int64 { return max(0, k.max-k.used.Load()) }
+
 // take counts n more bytes, or returns an error if the limit is exceeded.
 func (k *KV) take(n int64) error {
 	if k.used.Add(n) > k.max && n > 0 {
@@ -132,10 +143,16 @@ func (k *KV) take(n int64) error {
 	return nil
 }
 
-// takeFor is take for a call with a mountpoint. It also checks the share of a tenant, which the caller then charges.
-func (k *KV) takeFor(mountpoint string, n int64) error {
+// takeFor is KV.take for a call with a mountpoint. It also checks the shares of a tenant, which the caller then charges. t.mu must be held.
+func (t *kvTable) takeFor(mountpoint string, n int64) error {
+	k := t.store
 	share := k.Tenants.Hold(mountpoint)
 	defer share.Close()
+	if share != nil && t.persistent && k.CheckDisk != nil {
+		if err := k.CheckDisk(mountpoint, n); err != nil {
+			return err
+		}
+	}
 	if n > 0 && share.Reserve(n) != nil {
 		return errors.New("the tenant has its share of the tables (see ledger show pool=script_kv); delete something or raise script.kv_max_memory")
 	}
@@ -156,7 +173,7 @@ func (t *kvTable) charge(key any, mountpoint string) {
 		hold = r.holds[i]
 	} else {
 		r.holds = append(r.holds, hold)
-		hold.Charge(keyCost(key))
+		hold.Charge(holdCost + keyCost(key))
 	}
 	hold.Charge(kvCost(r.values[len(r.values)-1]))
 }
@@ -167,6 +184,14 @@ func (r *kvRow) release() {
 		h.Close()
 	}
 	r.holds = nil
+}
+
+// free ends all charges of a row that has been removed, or does nothing for nil.
+func (k *KV) free(r *kvRow) {
+	if r != nil {
+		k.used.Add(-r.cost())
+		r.release()
+	}
 }
 
 func (k *KV) ensure(name, kind string) (*kvTable, error) {
@@ -245,7 +270,7 @@ func (t *kvTable) configure(ttl *time.Duration, persistent *bool) {
 	if persistent != nil && *persistent != t.persistent {
 		t.persistent = true
 		for key := range t.rows { // their records must be written or deleted
-			t.changed(key)
+			t.changed(key, nil)
 		}
 		t.persistent = *persistent
 	}
@@ -306,7 +331,7 @@ func (t *kvTable) set(key any, values []any, expires int64) {
 			heap.Push(&t.expiring, r)
 		}
 	}
-	t.changed(key)
+	t.changed(r.key, nil)
 }
 
 // remove removes the row of a key, if there is one. t.mu must be held for writing.
@@ -319,9 +344,7 @@ func (t *kvTable) remove(key any) {
 		heap.Remove(&t.expiring, r.index)
 	}
 	delete(t.rows, key)
-	t.store.used.Add(-r.cost())
-	r.release()
-	t.changed(key)
+	t.changed(r.key, r)
 }
 
 // get returns the values of a key and its expiry, nil if it does not exist. The caller must not change the slice.
@@ -371,7 +394,7 @@ func (t *kvTable) insert(mountpoint string, list []Entry, onlyNew bool, ttl time
 			cost -= kvCost(old.values[0])
 		}
 	}
-	if err := t.store.takeFor(mountpoint, cost); err != nil {
+	if err := t.takeFor(mountpoint, cost); err != nil {
 		return false, err
 	}
 	expires := t.deadline(ttl)
@@ -399,7 +422,7 @@ func (t *kvTable) incr(mountpoint string, key any, by float64, ttl time.Duration
 	}
 	old := t.forChange(key)
 	if old == nil {
-		if err := t.store.takeFor(mountpoint, keyCost(key)+kvCost(by)); err != nil {
+		if err := t.takeFor(mountpoint, keyCost(key)+kvCost(by)); err != nil {
 			return 0, err
 		}
 		t.set(key, []any{by}, t.deadline(ttl))
@@ -440,9 +463,7 @@ func (t *kvTable) clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for key, r := range t.rows {
-		t.store.used.Add(-r.cost())
-		r.release()
-		t.changed(key)
+		t.changed(key, r)
 	}
 	t.rows, t.expiring = map[any]*kvRow{}, nil
 }

@@ -152,9 +152,9 @@ func newAccount() *account {
 // sharedFrom is the memory that a call uses without reserving shared memory. sharedBlock is the
 // size of a reservation.
 const (
-	sharedFrom  = 1 << 20
-	shareFrom   = 128 << 10 // replaces sharedFrom for calls with a Share, of which hundreds may wait for a server
-	sharedBlock = 256 << 10
+	sharedFrom       = 1 << 20
+	tenantSharedFrom = 128 << 10 // replaces sharedFrom for calls with a Share, of which hundreds may wait for a server
+	sharedBlock      = 256 << 10
 )
 
 // start begins a call.
@@ -183,7 +183,7 @@ func (a *account) setUsed(n int64) {
 	if a.limits.Shared != nil {
 		free := int64(sharedFrom)
 		if a.limits.Shared.share != nil {
-			free = shareFrom
+			free = tenantSharedFrom
 		}
 		a.mark = max(0, a.maxMemory()-free)
 	}

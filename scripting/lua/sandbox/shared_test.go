@@ -37,7 +37,7 @@ func TestShared(t *testing.T) {
 	}
 	hold := new(ledger.Ledger).Pool(ledger.Budget{}).Hold(ledger.Mountpoint("acme"))
 	small.Begin(context.Background(), Limits{Memory: 16 << 20, Shared: shared.Within(hold)})
-	if err := run(small, 900_000); err != nil || shared.Used() < 900_000-shareFrom {
+	if err := run(small, 900_000); err != nil || shared.Used() < 900_000-tenantSharedFrom {
 		t.Errorf("%v, %d bytes used by the same call of a tenant", err, shared.Used())
 	}
 	small.Close()
