@@ -694,3 +694,27 @@ func TestTenant_EndedConnectionStopsWaitingForItsBacklog(t *testing.T) {
 		}
 	})
 }
+
+func TestTenant_PaysForMessagesInAnotherMountpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes()})
+		c, _ := b.Connect(packet.Connect{ClientID: "archive", Version: mqtt.V311})
+		c.Subscribe(mqtt.AtLeastOnce, "copy")
+		c.Close()
+		b.Tenants.DiskRest = func() time.Duration { return time.Second }
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+		for topic, stored := range map[string]bool{"copy": true, "nobody": false} {
+			m := &mqtt.Message{Topic: topic, QoS: 1, Payload: make([]byte, 100_000), Publisher: mqtt.SessionKey{Mountpoint: "acme"}}
+			if err := conn.NewTrusted(b.Server, "script").Publish(time.Now(), m); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			if load := b.Tenants.Of("acme").CommitLoad(); (load > 100_000) != stored {
+				t.Errorf("%s: the load is %d", topic, load)
+			}
+			if <-time.After(2 * time.Second); b.Tenants.Of("acme").CommitLoad() != 0 {
+				t.Errorf("%s is still charged", topic)
+			}
+		}
+	})
+}

@@ -238,7 +238,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		Settings: &b.settings, Chain: chain, Pressure: p.Pressure, Tenants: b.Tenants, Reauthorize: b.reauthorizeClient,
 		Spans: new(span.Hub), GrantsChanged: b.grantsChanged, Listeners: func() []*hook.ListenerInfo { return b.Listeners.infos() }}
 	b.Router.AdmitDerived, b.Router.TooWide = b.Server.AdmitDerived, b.Server.TooWide
-	b.Router.IsTenant = func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil }
+	b.Router.Account = b.Tenants.Of
 	b.Registry = registry.New(registry.Deps{
 		Store: p.Store, Metrics: b.Metrics, Chain: chain, Tenants: b.Tenants, Ledger: b.Ledger,
 		Unsubscribe: func(c *registry.Client, sub mqtt.Subscription) {

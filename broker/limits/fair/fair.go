@@ -115,7 +115,7 @@ var ErrBusy = errors.New("the tenant's share of the connections is in use")
 
 // TakeForRequest is Take for a request to a server, which goes on working after the caller has given up. If ctx has a deadline, it waits for
 // half of the remaining time at most, and then returns ErrBusy: otherwise each request of a long queue would time out just after it is sent.
-// If ctx is canceled before release, the slot stays taken until the deadline.
+// A caller that abandons its request should keep the slot.
 func (s *Slots) TakeForRequest(ctx context.Context, mountpoint string, limit int) (release func(), err error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -123,15 +123,9 @@ func (s *Slots) TakeForRequest(ctx context.Context, mountpoint string, limit int
 	}
 	wait, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
-	free, err := s.Take(wait, mountpoint, limit)
+	release, err = s.Take(wait, mountpoint, limit)
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), ErrBusy)
 	}
-	return func() {
-		if ctx.Err() == context.Canceled {
-			time.AfterFunc(time.Until(deadline), free)
-		} else {
-			free()
-		}
-	}, nil
+	return release, nil
 }

@@ -54,10 +54,12 @@ func (a *Account) AwaitCommits(ctx context.Context) error {
 const MaxKey = 2 << 10
 
 // Rest is called at the end of a commit, while its bytes still count. It keeps them in Surcharge for some time, which is at least Accounts.DiskRest.
-func (a *Account) Rest(bytes int64, began time.Time) {
-	var rest time.Duration
+func (a *Account) Rest(bytes int64, began time.Time) { a.rest(bytes, began, 0) }
+
+func (a *Account) rest(bytes int64, began time.Time, least time.Duration) {
+	rest := least
 	if a.diskRest != nil {
-		rest = a.diskRest()
+		rest = max(rest, a.diskRest())
 	}
 	if a.CommitLoad() >= heavyCommits {
 		rest = max(rest, min(restFactor*(time.Since(began)-slowCommit), maxRest))
@@ -69,13 +71,26 @@ func (a *Account) Rest(bytes int64, began time.Time) {
 }
 
 // UntilCommitted returns the callback for a commit that begins now. It releases bytes that the caller has added to Surcharge.
-func (a *Account) UntilCommitted(bytes int64) (done func(error)) {
+func (a *Account) UntilCommitted(bytes int64) (done func(error)) { return a.untilCommitted(bytes, 0) }
+
+// ChargeCommit adds bytes to Surcharge, and returns the callback for a commit that begins now. It releases them after a Rest of at least
+// the given time.
+func (a *Account) ChargeCommit(bytes int64, least time.Duration) (done func(error)) {
+	a.Surcharge.Add(bytes)
+	return a.untilCommitted(bytes, least)
+}
+
+func (a *Account) untilCommitted(bytes int64, least time.Duration) (done func(error)) {
 	began := time.Now()
 	return func(error) {
-		a.Rest(bytes, began)
+		a.rest(bytes, began, least)
 		a.Surcharge.Add(-bytes)
 	}
 }
+
+// RecordCost returns what a gossiped record of some bytes adds to Surcharge until it is stored. Each node commits it, and so do
+// their replicas.
+func RecordCost(bytes int) int64 { return 1<<10 + 4*int64(bytes) }
 
 // BatchLimit returns how many stored messages a session may drop, or prepare for sending, in one commit. It is 1 while the tenant is
 // FarBehind, and 0, which means no limit, for nil.

@@ -319,7 +319,7 @@ func untilGone(ctx context.Context, gone func() bool) (context.Context, func()) 
 }
 
 // AuthOnRegister implements hook.AuthOnRegister. The request ends when the client
-// disconnects.
+// disconnects, unless it is for a tenant and has been sent.
 func (h *Hooks) AuthOnRegister(ctx context.Context, q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
 	ctx, end := untilGone(ctx, q.Gone)
 	defer end()

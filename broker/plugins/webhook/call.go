@@ -54,7 +54,7 @@ func (e *Engine) call(ctx context.Context, t *target, tenant string, body []byte
 		s.timeouts.Add(1)
 		s.total.Timeouts.Inc(1)
 		err = fmt.Errorf("%w: %w; make the endpoint faster, or raise webhooks.pool_max_connections", errTimeout, err)
-	case within.Err() != nil:
+	case within.Err() != nil, errors.Is(err, context.DeadlineExceeded):
 		s.timeouts.Add(1)
 		s.total.Timeouts.Inc(1)
 		err = fmt.Errorf("%w: response_timeout is %s", errTimeout, t.Timeout)
@@ -96,15 +96,20 @@ func (e *Engine) awaitShare(ctx context.Context, t *target, key string, connecti
 }
 
 func (e *Engine) post(ctx context.Context, t *target, tenant string, body []byte) ([]byte, time.Duration, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, t.Endpoint.text, bytes.NewReader(body))
-	if err != nil {
-		return nil, 0, plain(err)
-	}
 	release, err := e.awaitConnection(ctx, t, tenant)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer release()
+	if deadline, ok := ctx.Deadline(); ok && tenant != "" { // the endpoint would go on working, while the tenant sends further requests
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), deadline)
+		defer cancel()
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, t.Endpoint.text, bytes.NewReader(body))
+	if err != nil {
+		return nil, 0, plain(err)
+	}
 	req.Header = http.Header{
 		"Content-Type": {"application/json"}, "User-Agent": {"LuneMQ"},
 		"vernemq-hook": {t.Hook}, // in the spelling of VerneMQ

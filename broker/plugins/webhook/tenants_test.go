@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,6 +14,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/schema"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
@@ -142,4 +146,20 @@ func TestConnections_TenantLeavesAQuarter(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Otherwise logins that hang up would give the endpoint any number of requests.
+func TestConnections_HangUpKeepsTheConnectionOfATenant(t *testing.T) {
+	r := newRig(t, defaults())
+	r.e.deps.Cache = fair.All(new(ledger.Ledger).Pool(ledger.Budget{}))
+	ctx, hangUp := context.WithCancel(background)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		hangUp()
+		_, _ = io.WriteString(w, `{"result":"ok"}`)
+	}))
+	defer server.Close()
+	r.register("auth_on_register", func(w *Webhook) { w.Endpoint, w.Timeout = urlOf(t, server.URL), time.Hour })
+	if v, _ := r.hooks.AuthOnRegister(ctx, &hook.Register{Client: client(mqtt.V311)}); v.Decision != hook.OK {
+		t.Errorf("the request was abandoned: %+v", v)
+	}
 }

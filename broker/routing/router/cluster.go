@@ -344,7 +344,7 @@ func (r *Router) hasSections(mountpoint string) bool {
 }
 
 func (r *Router) isTenant(mountpoint string) bool {
-	return mountpoint != "" && r.IsTenant != nil && r.IsTenant(mountpoint)
+	return mountpoint != "" && r.Account != nil && r.Account(mountpoint) != nil
 }
 
 // routing has the sections of each mountpoint, because a tenant decides how long its own last. Safe for concurrent use.

@@ -3,6 +3,7 @@ package router
 import (
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/subtrie"
@@ -77,6 +78,43 @@ func (r *Router) Publish(now time.Time, m *mqtt.Message, b *Batch) (deliveries i
 //
 // Spec: MQTT 5.0 §3.3.4 [MQTT-3.3.4-2].
 func (r *Router) PublishBurst(now time.Time, burst *packet.Burst, b *Batch) (deliveries int) {
+	if m := burst.Template; m.Publisher.Mountpoint != "" && m.Publisher.Mountpoint != m.Mountpoint && r.Account != nil {
+		return r.publishAcross(now, burst, b)
+	}
+	return r.publishBurst(now, burst, b)
+}
+
+// acrossCluster is the least time for which a message counts in publishAcross in a cluster. Links and other nodes know only the mountpoint
+// that it is in, so they cannot tell its tenant to pause.
+const acrossCluster = time.Second
+
+// publishAcross routes messages that a hook or script has moved out of their publisher's mountpoint. What they store also counts as
+// commits of the publisher's tenant, if it has one. Otherwise it would escape all limits on its work.
+func (r *Router) publishAcross(now time.Time, burst *packet.Burst, b *Batch) (deliveries int) {
+	m, before := burst.Template, len(b.Store.Ops)
+	deliveries = r.publishBurst(now, burst, b)
+	a, added := r.Account(m.Publisher.Mountpoint), store.Batch{Ops: b.Store.Ops[before:]}
+	leaves := r.replicates(m.Topic) && (m.Retain || burst.QoS > mqtt.AtMostOnce && deliveries > 0)
+	if a == nil || added.Empty() && !leaves {
+		return deliveries
+	}
+	cost, least := int64(max(added.Size(), m.Size())+deliveries*tenancy.AppendCost), time.Duration(0)
+	if r.cluster != nil {
+		least = acrossCluster
+	}
+	if leaves && m.Retain {
+		cost += tenancy.RecordCost(m.Size())
+	}
+	a.Spend(now, cost)
+	if done := a.ChargeCommit(cost, least); added.Empty() {
+		done(nil)
+	} else {
+		b.Store.Then(done)
+	}
+	return deliveries
+}
+
+func (r *Router) publishBurst(now time.Time, burst *packet.Burst, b *Batch) (deliveries int) {
 	if r.hasSections(burst.Template.Mountpoint) {
 		defer r.routing.enter(burst.Template.Mountpoint).leave()
 	}

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/retain"
@@ -39,8 +40,8 @@ type Router struct {
 	// TooWide, if set before the first message, reports whether a mountpoint may not store so many deliveries of one message.
 	// Subscriptions do not upgrade such a message from QoS 0.
 	TooWide func(mountpoint string, deliveries int) bool
-	// IsTenant, if set before the first message, selects the mountpoints for IsRouting.
-	IsTenant func(mountpoint string) bool
+	// Account, if set before the first message, returns the account of a tenant, or nil. It selects the mountpoints for IsRouting.
+	Account func(mountpoint string) *tenancy.Account
 	// Postpone, if set before the first message, is for the messages that other nodes or offline members pass on.
 	Postpone Postpone
 

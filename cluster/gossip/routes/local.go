@@ -104,11 +104,7 @@ func (o *Local) Subscribed(key mqtt.SessionKey, sub mqtt.Subscription, before, n
 	o.node.WakeSoon()
 }
 
-// commitCost returns what a record of some bytes adds to tenancy.Account.Surcharge until it is stored. Each node commits it, and so do
-// their replicas.
-func commitCost(bytes int) int64 { return 1<<10 + 4*int64(bytes) }
-
-// payer returns the account for the commitCost of a mountpoint, or nil. A node that does not run commits no records, and shares the
+// payer returns the account for the tenancy.RecordCost of a mountpoint, or nil. A node that does not run commits no records, and shares the
 // account with the others of its machine.
 func payer(n *local.Node, mountpoint string) *tenancy.Account {
 	if a := n.Registry.Tenants.Of(mountpoint); a != nil && !n.Started().IsZero() && !n.Stopped() {
@@ -123,8 +119,8 @@ func (o *Local) charge(mountpoint string, bytes int) {
 		if o.charges == nil {
 			o.charges = map[*tenancy.Account]int64{}
 		}
-		a.Surcharge.Add(commitCost(bytes))
-		o.charges[a] += commitCost(bytes)
+		a.Surcharge.Add(tenancy.RecordCost(bytes))
+		o.charges[a] += tenancy.RecordCost(bytes)
 	}
 }
 

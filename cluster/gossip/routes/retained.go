@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
@@ -78,9 +79,7 @@ func (r *Retained) Write(change func() *mqtt.Message, at router.Stamp, stored fu
 		w.stored = append(w.stored, stored)
 	}
 	if a := payer(r.node, p.mountpoint); a != nil {
-		cost := commitCost(w.m.Size())
-		a.Surcharge.Add(cost)
-		w.stored = append(w.stored, a.UntilCommitted(cost))
+		w.stored = append(w.stored, a.ChargeCommit(tenancy.RecordCost(w.m.Size()), 0))
 	}
 	r.pending[p] = w
 	r.mu.Unlock()

@@ -30,8 +30,7 @@ func (c costs) add(a *tenancy.Account, bytes int) {
 func (c costs) charge(b *store.Batch) {
 	for a, bytes := range c {
 		a.Spend(time.Now(), bytes)
-		a.Surcharge.Add(bytes)
-		b.Then(a.UntilCommitted(bytes))
+		b.Then(a.ChargeCommit(bytes, 0))
 	}
 	clear(c)
 }

@@ -110,6 +110,9 @@ func (b *binding) apiPublish(L *lua.LState) int {
 		m.Retain = *r.Retain
 	}
 	if r.Mountpoint != nil {
+		if *r.Mountpoint != m.Mountpoint { // so that a tenant pays for what its clients cause elsewhere
+			m.Publisher.Mountpoint = m.Mountpoint
+		}
 		m.Mountpoint = *r.Mountpoint
 	}
 	if r.Properties != nil {

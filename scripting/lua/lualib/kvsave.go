@@ -165,8 +165,7 @@ type kvCommit struct {
 // submit saves the changes, which count as commits of their tenants.
 func (c *kvCommit) submit(records Records) error {
 	for a, bytes := range c.charges {
-		a.Surcharge.Add(bytes)
-		defer a.UntilCommitted(bytes)(nil)
+		defer a.ChargeCommit(bytes, 0)(nil)
 	}
 	return records.SaveRecords(c.changes)
 }

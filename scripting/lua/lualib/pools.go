@@ -86,7 +86,11 @@ func (p *Pools[O, C]) Use(ctx context.Context, name string) (client C, release f
 		return client, nil, fmt.Errorf("waiting for one of the tenant's %d connections of the pool %q: %w", one.share, clip(name), err)
 	}
 	return one.client, func() {
-		leave()
+		if deadline, ok := ctx.Deadline(); ok && ctx.Err() == context.Canceled { // the server may still be working
+			time.AfterFunc(time.Until(deadline), leave)
+		} else {
+			leave()
+		}
 		drop()
 	}, nil
 }
