@@ -56,6 +56,8 @@ type callbacks struct {
 	// Owned by the goroutine of run, or with Deps.Inline by the caller of the engine.
 	home    *resources.Port
 	started bool
+
+	mu      sync.Mutex // guards failing and its alarm
 	failing []*resources.Timer
 }
 
@@ -132,6 +134,8 @@ func (c *callbacks) activate(s *Script) error {
 
 func (c *callbacks) run(previous <-chan struct{}) {
 	defer c.end()
+	var tenants sync.WaitGroup
+	defer tenants.Wait()
 	<-previous
 	select {
 	case <-c.version.engine.deps.Resources.Ready:
@@ -150,11 +154,7 @@ func (c *callbacks) run(previous <-chan struct{}) {
 		if t != nil {
 			wait := time.Until(due)
 			if wait <= 0 {
-				if c.version.engine.mayCall(c.version, t.Mountpoint) {
-					c.fire(t)
-				} else {
-					c.resources.Postpone(t.Mountpoint, readyPause)
-				}
+				c.dispatch(t, &tenants)
 				continue
 			}
 			sleep.Reset(wait)
@@ -165,6 +165,22 @@ func (c *callbacks) run(previous <-chan struct{}) {
 		case <-c.halted:
 		}
 	}
+}
+
+// dispatch calls a timer that is due. That of a tenant gets a goroutine in calls if it may have to wait, so that it delays no timer of others.
+func (c *callbacks) dispatch(t *resources.Timer, calls *sync.WaitGroup) {
+	v := c.version
+	if !t.Tenant || t.Port == nil || !v.onWorkers.Load() && v.engine.mayCall(v, t.Mountpoint) {
+		c.fire(t)
+		return
+	}
+	resume := c.resources.Suspend(t.Mountpoint)
+	calls.Go(func() {
+		defer resume()
+		if v.engine.awaitCall(v, t.Mountpoint, c.halted) {
+			c.fire(t)
+		}
+	})
 }
 
 func (c *callbacks) start() {
@@ -205,6 +221,8 @@ func (c *callbacks) fire(t *resources.Timer) {
 		c.resources.Fire(t)
 	}
 	if c.resources.Record(t, err == nil) && c.resources.Failing(t) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
 		c.failing = append(c.failing, t)
 		c.version.engine.deps.Alarms.Raise(AlarmCallback, c.version.name+" "+onTimer, "it keeps failing: "+err.Error())
 	}
@@ -218,6 +236,8 @@ func (c *callbacks) next() (*resources.Timer, time.Time) {
 		c.start()
 		c.resources.Begin()
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if len(c.failing) > 0 {
 		c.failing = slices.DeleteFunc(c.failing, func(t *resources.Timer) bool { return !c.resources.Failing(t) })
 		if len(c.failing) == 0 {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -25,23 +26,39 @@ type grant struct {
 	from *pool
 }
 
-// handToClaim gives a state that is being returned to the claim that waits for it, if there is one.
+// handToClaim gives a state that is being returned to the first claim that waits for it, if there is one.
 func (p *pool) handToClaim(in *instance) bool {
-	w := p.wish.Load()
-	if w == nil || w.port != in.Port() || !w.settled.CompareAndSwap(false, true) {
-		return false
+	if list := p.wishes.Load(); list != nil {
+		for _, w := range *list {
+			if w.port == in.Port() && w.settled.CompareAndSwap(false, true) {
+				w.granted <- grant{in, p}
+				return true
+			}
+		}
 	}
-	w.granted <- grant{in, p}
-	return true
+	return false
 }
 
-// claim takes the state with a port from one of the pools, and waits for it up to timeout. A pool has one claim at a time.
-// Errors: errGone, errTimeout.
+// setWish adds a wish to the pool, or removes it.
+func (p *pool) setWish(w *wish, present bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var list []*wish
+	if old := p.wishes.Load(); old != nil {
+		list = slices.DeleteFunc(slices.Clone(*old), func(x *wish) bool { return x == w })
+	}
+	if present {
+		list = append(list, w)
+	}
+	p.wishes.Store(&list)
+}
+
+// claim takes the state with a port from one of the pools, and waits for it up to timeout. Errors: errGone, errTimeout.
 func claim(port *resources.Port, timeout time.Duration, pools ...*pool) (*instance, *pool, error) {
 	w := &wish{port: port, granted: make(chan grant, 1)}
 	for _, p := range pools {
-		p.wish.Store(w)
-		defer p.wish.Store(nil)
+		p.setWish(w, true)
+		defer p.setWish(w, false)
 	}
 	// The search is repeated, because a state that is returned just now may pass both handToClaim and the search.
 	for deadline := time.Now().Add(timeout); ; {

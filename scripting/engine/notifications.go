@@ -14,9 +14,8 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
-// queues is the number of workers that call the observing hooks of a script that may wait.
-// queueLength is the maximum number of notifications that wait for one worker, of each tenant and of all other clients.
-// Notifications about one client keep their order.
+// queues is the number of workers that call the observing hooks of a script that may wait, for each tenant and for all other clients.
+// queueLength is the maximum number of notifications that wait for one worker. Notifications about one client keep their order.
 const (
 	queues      = 4
 	queueLength = 4096
@@ -26,18 +25,17 @@ const (
 // again for interrupted calls.
 const drainTimeout = time.Second
 
-// notifications has the queues of one script, so that no script delays another.
+// notifications has the queues of one script, so that no script delays another. Safe for concurrent use.
 type notifications struct {
-	queues  [queues]queue
+	mu      sync.Mutex                  // no other lock is taken while it is held, except those of the ledger
+	queues  map[queueKey][]notification // those that have a worker
 	dropped droppedLog
 }
 
-// queue has the notifications for one worker, at which tenants take turns. Safe for concurrent use. No other
-// lock is taken while mu is held.
-type queue struct {
-	mu      sync.Mutex
-	waiting fair.Queue[notification]
-	served  bool // a worker is running
+// queueKey identifies a queue. Tenants share no worker, because a call may wait for its tenant's share of the states or of a connection pool.
+type queueKey struct {
+	tenant string
+	index  uint64
 }
 
 type notification struct {
@@ -45,54 +43,52 @@ type notification struct {
 	memory *ledger.Hold // nil outside a tenant
 }
 
-// put appends n. idle means that the caller must start a worker. ok is false if the queue is full.
-func (q *queue) put(n notification) (idle, ok bool) {
+// put appends n to a queue. idle means that the caller must start a worker. ok is false if the queue is full.
+func (q *notifications) put(key queueKey, n notification) (idle, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	tenant := fair.Tenant(n.memory)
-	if q.waiting.LenOf(tenant) >= queueLength {
+	waiting, served := q.queues[key]
+	if len(waiting) >= queueLength {
 		return false, false
 	}
-	q.waiting.Push(tenant, n)
-	idle, q.served = !q.served, true
-	return idle, true
+	if q.queues == nil {
+		q.queues = map[queueKey][]notification{}
+	}
+	q.queues[key] = append(waiting, n)
+	return !served, true
 }
 
-// next returns the next notification of a tenant that is ready. If there is none, waiting reports whether others have some.
-// Otherwise the worker exits.
-func (q *queue) next(ready func(tenant string) bool) (n notification, ok, waiting bool) {
+// next returns the next notification of a queue. If there is none, the worker exits.
+func (q *notifications) next(key queueKey) (n notification, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.served = q.waiting.Len() > 0
-	n, ok = q.waiting.PopReady(ready)
-	return n, ok, q.served
+	waiting := q.queues[key]
+	if len(waiting) == 0 {
+		delete(q.queues, key)
+		return n, false
+	}
+	n, waiting[0], q.queues[key] = waiting[0], n, waiting[1:]
+	return n, true
 }
 
-// readyPause is the time after which a worker asks again whether a tenant is ready.
-const readyPause = 2 * time.Millisecond
-
-func (q *queue) serve(ready func(tenant string) bool) {
-	for {
-		switch n, ok, waiting := q.next(ready); {
-		case ok:
-			n.call()
-			n.memory.Close()
-		case waiting:
-			<-time.After(readyPause)
-		default:
-			return
-		}
+func (q *notifications) serve(key queueKey) {
+	for n, ok := q.next(key); ok; n, ok = q.next(key) {
+		n.call()
+		n.memory.Close()
 	}
 }
 
 // clear drops the waiting notifications and returns their number.
-func (q *queue) clear() (n int) {
+func (q *notifications) clear() (dropped int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for ; q.waiting.Len() > 0; n++ {
-		q.waiting.Pop().memory.Close()
+	for key, waiting := range q.queues {
+		for _, n := range waiting {
+			n.memory.Close()
+		}
+		q.queues[key], dropped = nil, dropped+len(waiting)
 	}
-	return n
+	return dropped
 }
 
 // droppedLog logs the dropped notifications of one script. Safe for concurrent use.
@@ -146,11 +142,7 @@ func (o *observers) close(scripts []*Script) {
 	}
 	wait()
 	for _, s := range scripts {
-		n := 0
-		for i := range s.notifications.queues {
-			n += s.notifications.queues[i].clear()
-		}
-		if n > 0 {
+		if n := s.notifications.clear(); n > 0 {
 			o.engine.deps.Metrics.EventsDropped.Inc(int64(n))
 			o.engine.deps.Log.Warn("notifications for a script dropped: the plugin stopped before they were processed", "script", s.name, "dropped", n)
 		}
@@ -170,6 +162,18 @@ func (o *observers) close(scripts []*Script) {
 // so the calls of a script that may publish wait for the tenant's commits instead.
 func (e *core) mayCall(v *version, tenant string) bool {
 	return tenant == "" || v == nil || !v.hasSideEffects || e.deps.Backlogged == nil || !e.deps.Backlogged(tenant)
+}
+
+// awaitCall waits until mayCall. It returns false if stop is closed first.
+func (e *core) awaitCall(v *version, tenant string, stop <-chan struct{}) bool {
+	for !e.mayCall(v, tenant) {
+		select {
+		case <-time.After(2 * time.Millisecond):
+		case <-stop:
+			return false
+		}
+	}
+	return true
 }
 
 // inBackground runs f in a goroutine of its own. It creates missing Lua states, which would take too long
@@ -195,11 +199,12 @@ func (o *observers) enqueue(s *Script, key mqtt.SessionKey, fill func(*schema.Va
 	if o.closed {
 		return
 	}
-	l := &s.notifications.queues[maphash.Comparable(o.seed, key)%queues]
 	idle, ok := false, false
 	memory := o.engine.deps.Notifications.Hold(key.Mountpoint)
+	queue := queueKey{fair.Tenant(memory), maphash.Comparable(o.seed, key) % queues}
 	if memory == nil || memory.Reserve(schema.NotificationBytes(fill)) == nil {
-		idle, ok = l.put(notification{func() {
+		idle, ok = s.notifications.put(queue, notification{func() {
+			o.engine.awaitCall(s.current.Load(), queue.tenant, o.ctx.Done())
 			f()
 			if o.ctx.Err() == nil {
 				done()
@@ -207,7 +212,7 @@ func (o *observers) enqueue(s *Script, key mqtt.SessionKey, fill func(*schema.Va
 		}, memory})
 	}
 	if idle {
-		o.done.Go(func() { l.serve(func(tenant string) bool { return o.engine.mayCall(s.current.Load(), tenant) }) })
+		o.done.Go(func() { s.notifications.serve(queue) })
 	}
 	if !ok {
 		done()

@@ -54,7 +54,7 @@ type pool struct {
 	// neverBlocks is set if calls only compute. A tenant then creates and uses at most one state for each processor.
 	neverBlocks bool
 
-	wish       atomic.Pointer[wish] // see claim
+	wishes     atomic.Pointer[[]*wish] // see claim; written with mu held
 	retired    atomic.Bool
 	maxWaiting int          // maximum number of waiting calls
 	waiting    atomic.Int64 // number of waiting calls

@@ -3,6 +3,8 @@ package engine
 import (
 	"fmt"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -49,51 +51,70 @@ func startTenants(t *testing.T, d Deps, name, script string) *clockRig {
 	})
 }
 
-func TestNotifications_TenantsTakeTurns(t *testing.T) {
-	var l queue
-	pool, calls, position := new(ledger.Ledger).Pool(ledger.Budget{}), 0, -1
-	for range 2 * queueLength {
-		l.put(notification{func() { calls++ }, pool.Hold(ledger.Mountpoint("acme"))})
+// startInBackground returns an engine with workers and real timers, for which all mountpoints are tenants.
+func startInBackground(t *testing.T, d Deps, script string) *rig {
+	r := &rig{t: t, dir: t.TempDir(), metrics: new(Metrics)}
+	r.write("a.lua", script)
+	d.Log, d.Metrics = slog.New(slog.NewTextHandler(&r.log, nil)), r.metrics
+	d.Host = &lualib.Host{Log: d.Log, Cache: authcache.New(), Secrets: luaconv.NewObfuscation("")}
+	_, d.Notifications = tenantPool(0)
+	_, d.Calls = tenantPool(0)
+	cfg := defaults(r.dir)
+	cfg.Timeout = time.Hour
+	var err error
+	if r.Engine, err = Start(cfg, d); err != nil {
+		t.Fatal(err)
 	}
-	memory := pool.Hold(ledger.Mountpoint("beta"))
-	memory.Charge(1)
-	l.put(notification{func() { position = calls }, memory})
-	if l.serve(func(string) bool { return true }); position != 1 || calls != queueLength || pool.Used() != 0 {
-		t.Errorf("the other tenant came after %d of %d calls, and %d bytes are charged", position, calls, pool.Used())
+	t.Cleanup(r.Close)
+	return r
+}
+
+// notifyMany calls on_publish for so many clients of a tenant that each worker gets one.
+func (r *rig) notifyMany(tenant string) (clients []string) {
+	for i := range 10 * queues {
+		c := &hook.Client{Key: mqtt.SessionKey{Mountpoint: tenant, ClientID: fmt.Sprint(tenant, i, ".")}, Version: mqtt.V311}
+		(*Hooks)(r.Engine).OnPublish(&hook.Publish{Client: c, Message: &mqtt.Message{Topic: "t"}})
+		clients = append(clients, "notified "+c.Key.ClientID)
 	}
+	return clients
+}
+
+func TestBackground_BlockedTenantDelaysNoOther(t *testing.T) {
+	asked := make(chan struct{}, 100)
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		asked <- struct{}{}
+		<-t.Context().Done()
+	}))
+	t.Cleanup(server.Close)
+	r := startInBackground(t, Deps{}, say+fmt.Sprintf(`http.ensure_pool{pool_id = "h"}
+		local function work(text, m) if m.mountpoint == "acme" then http.get("h", %q) end say(text .. m.client_id) end
+		hooks = {on_publish = function(m) work("notified ", m) end,
+			auth_on_publish = function(m) timer.after(0, function() work("timer ", m) end) end}`, server.URL))
+	r.publish(acme, "t")
+	<-asked
+	r.publish(beta, "t")
+	r.logged("timer beta")
+	r.notifyMany("acme")
+	r.logged(r.notifyMany("beta")...)
 }
 
 // Hooks and timers that may publish wait for the commits of their own tenant, and only for those.
 func TestBackground_WaitsForTheCommitsOfItsTenant(t *testing.T) {
-	r := &rig{t: t, dir: t.TempDir(), metrics: new(Metrics)}
-	r.write("a.lua", say+`hooks = {
-		on_publish = function(m) say("notified " .. m.client_id) if m.topic == "copy" then lunemq.publish{topic = "t", payload = ""} end end,
-		auth_on_publish = function(m) timer.after(0, function() say("timer " .. m.client_id) end) end}`)
 	var backlogged atomic.Bool
 	backlogged.Store(true)
-	log := slog.New(slog.NewTextHandler(&r.log, nil))
-	d := Deps{Log: log, Metrics: r.metrics, Host: &lualib.Host{Log: log, Cache: authcache.New(), Secrets: luaconv.NewObfuscation("")},
-		Backlogged: func(mountpoint string) bool { return mountpoint == "acme" && backlogged.Load() }}
-	_, d.Notifications = tenantPool(0)
-	var err error
-	if r.Engine, err = Start(defaults(r.dir), d); err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
+	r := startInBackground(t, Deps{Backlogged: func(mountpoint string) bool { return mountpoint == "acme" && backlogged.Load() }}, say+`hooks = {
+		on_publish = function(m) say("notified " .. m.client_id) if m.topic == "copy" then lunemq.publish{topic = "t", payload = ""} end end,
+		auth_on_publish = function(m) timer.after(0, function() say("timer " .. m.client_id) end) end}`)
 	r.publish(acme, "t")
-	(*Hooks)(r.Engine).OnPublish(&hook.Publish{Client: acme, Message: &mqtt.Message{Topic: "t"}})
-	for i := range 10 * queues { // so that one of them has the same worker
-		other := &hook.Client{Key: mqtt.SessionKey{Mountpoint: "beta", ClientID: fmt.Sprint("beta", i, ".")}, Version: mqtt.V311}
-		(*Hooks)(r.Engine).OnPublish(&hook.Publish{Client: other, Message: &mqtt.Message{Topic: "t"}})
-		r.logged("notified " + other.Key.ClientID)
-	}
+	waiting := r.notifyMany("acme")
+	r.logged(r.notifyMany("beta")...)
 	r.publish(beta, "t")
 	r.logged("timer beta")
 	if strings.Contains(r.log.String(), "acme") {
 		t.Errorf("a call has not waited: %q", r.says())
 	}
 	backlogged.Store(false)
-	r.logged("notified acme", "timer acme")
+	r.logged(append(waiting, "timer acme")...)
 }
 
 func TestPool_TenantDoesNotFillTheQueue(t *testing.T) {

@@ -86,13 +86,14 @@ type Set struct {
 
 	metrics atomic.Pointer[[]*Metric] // by handle; replaced under Host.mu
 
-	mu      sync.Mutex
-	ports   int              // created so far
-	initial []*Timer         // started by the top level of the first state
-	lanes   map[string]*lane // by mountpoint
-	turns   uint64           // timers that have fired
-	pending map[int64]*Timer
-	halted  bool
+	mu        sync.Mutex
+	ports     int              // created so far
+	initial   []*Timer         // started by the top level of the first state
+	lanes     map[string]*lane // by mountpoint
+	suspended map[string]bool  // by mountpoint, see Suspend
+	turns     uint64           // timers that have fired
+	pending   map[int64]*Timer
+	halted    bool
 }
 
 // NewSet returns the resources of a version that is about to be loaded. maxTimers returns script.max_timers. lost, which

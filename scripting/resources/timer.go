@@ -184,48 +184,44 @@ func (s *Set) First() (*Timer, time.Time) {
 	defer s.mu.Unlock()
 	var first *lane
 	now := s.host.Now()
-	for _, l := range s.lanes {
-		if first == nil || l.precedes(first, now) {
+	for mountpoint, l := range s.lanes {
+		if !s.suspended[mountpoint] && (first == nil || l.precedes(first, now)) {
 			first = l
 		}
 	}
 	if first == nil {
 		return nil, time.Time{}
 	}
-	return first.queue[0], first.due()
+	return first.queue[0], first.queue[0].due
 }
 
 // lane has the scheduled timers of a mountpoint, at least one.
 type lane struct {
 	queue timerQueue
-	turn  uint64    // Set.turns when it began, or when its last timer fired
-	pause time.Time // until when it is postponed
-}
-
-func (l *lane) due() time.Time {
-	if due := l.queue[0].due; due.After(l.pause) {
-		return due
-	}
-	return l.pause
+	turn  uint64 // Set.turns when it began, or when its last timer fired
 }
 
 func (l *lane) precedes(other *lane, now time.Time) bool {
-	own, others := l.due(), other.due()
-	switch {
-	case own.Before(now) && others.Before(now) && l.turn != other.turn:
+	heads := timerQueue{l.queue[0], other.queue[0]}
+	if heads[0].due.Before(now) && heads[1].due.Before(now) && l.turn != other.turn {
 		return l.turn < other.turn
-	case !own.Equal(others):
-		return own.Before(others)
 	}
-	return timerQueue{l.queue[0], other.queue[0]}.Less(0, 1)
+	return heads.Less(0, 1)
 }
 
-// Postpone keeps the timers of a mountpoint from being due for some time.
-func (s *Set) Postpone(mountpoint string, d time.Duration) {
+// Suspend makes First ignore the timers of a mountpoint until resume is called.
+func (s *Set) Suspend(mountpoint string) (resume func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l := s.lanes[mountpoint]; l != nil {
-		l.pause = s.host.Now().Add(d)
+	if s.suspended == nil {
+		s.suspended = map[string]bool{}
+	}
+	s.suspended[mountpoint] = true
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.suspended, mountpoint)
+		s.signal()
 	}
 }
 

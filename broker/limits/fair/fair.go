@@ -71,17 +71,6 @@ func (q *Queue[T]) Pop() (x T) {
 	return x
 }
 
-// PopReady is Pop for the next mountpoint that is ready. The others lose their turn. ok is false if none is.
-func (q *Queue[T]) PopReady(ready func(mountpoint string) bool) (x T, ok bool) {
-	for range q.turns {
-		if ready(q.turns[0]) {
-			return q.Pop(), true
-		}
-		q.turns = append(q.turns[1:], q.turns[0])
-	}
-	return x, false
-}
-
 // Slots has a semaphore for each mountpoint. In front of a queue that serves in the order of arrival, it bounds how many
 // callers of one mountpoint can be ahead of another's. Safe for concurrent use. The zero value is ready.
 type Slots struct {

@@ -131,9 +131,11 @@ func (r *Retained) publish(time.Time) {
 		for _, stored := range w.stored {
 			r.table.AfterCommit(stored)
 		}
-		if !r.put(p, w.m, r.stamp(p, w)) {
-			r.follow(p)
-		}
+		r.table.WriteFor(payer(r.node, w.m.Publisher.Mountpoint), func() { // a hook may have moved the message
+			if !r.put(p, w.m, r.stamp(p, w)) {
+				r.follow(p)
+			}
+		})
 	}
 }
 

@@ -30,6 +30,7 @@ type records struct {
 	gossip.Memory
 	meter    meter
 	unsent   unsent
+	payer    *tenancy.Account // see Table.WriteFor
 	unstored unstored
 	costs    costs // of b
 	b        store.Batch
@@ -219,14 +220,25 @@ func (r *records) Put(l gossip.Log, x gossip.Record) {
 		r.costs.add(r.tenantOf(&x), recordBytes+len(x.Key)+len(x.Value))
 	}
 	r.meter.charge(&x, 1)
-	r.unsent.add(l, &x)
+	r.unsent.add(l, &x, r.tenantOf(&x))
 	r.unstored.add(l, &x)
 	r.Memory.Put(l, x)
 }
 
 // tenantOf returns the account for a record, or nil.
 func (r *records) tenantOf(x *gossip.Record) *tenancy.Account {
+	if r.payer != nil {
+		return r.payer
+	}
 	return r.unstored.tenants.Of(mountpointOf(x.Key))
+}
+
+// WriteFor calls write, whose records count as work of a tenant although they are in another mountpoint. With nil they count as usual.
+// Called with the lock held.
+func (t *Table) WriteFor(a *tenancy.Account, write func()) {
+	t.disk.payer = a
+	write()
+	t.disk.payer = nil
 }
 
 // maxUnsaved is the number of changed pages that are stored without a call of Table.Save.

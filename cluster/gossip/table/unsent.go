@@ -25,8 +25,8 @@ type unsentRecord struct {
 	bytes   int64
 }
 
-func (u *unsent) add(l gossip.Log, x *gossip.Record) {
-	if a := u.tenants.Of(mountpointOf(x.Key)); a != nil && l.Node == u.self {
+func (u *unsent) add(l gossip.Log, x *gossip.Record, a *tenancy.Account) {
+	if a != nil && u.tenants != nil && l.Node == u.self {
 		bytes := int64(recordBytes + len(x.Key) + len(x.Value))
 		a.Uncommitted.Add(bytes)
 		u.logs[l] = append(u.logs[l], unsentRecord{x.Seq, a, bytes})

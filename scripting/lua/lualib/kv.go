@@ -59,7 +59,9 @@ var kvModule = Module{
 				return 1
 			},
 			"keys": func(L *lua.LState) int {
-				L.Push(b.kvKeys(L, b.kvTable(L, "kv.keys")))
+				list := itemsToLua(L, b.state, b.kvKeys(L, b.kvTable(L, "kv.keys")), 0)
+				sandbox.MarkArray(list)
+				L.Push(list)
 				return 1
 			},
 		}
@@ -213,7 +215,7 @@ func (b *binding) kvTTL(L *lua.LState) int {
 }
 
 // kvKeys returns the sorted keys of a table that have the prefix in the second argument.
-func (b *binding) kvKeys(L *lua.LState, t *kvTable) *lua.LTable {
+func (b *binding) kvKeys(L *lua.LState, t *kvTable) []any {
 	prefix, all := text(L, 2), L.Get(2) == lua.LNil
 	b.state.Spend(L, 2*t.count())
 	keys := t.keys(func(key any) bool {
@@ -222,26 +224,26 @@ func (b *binding) kvKeys(L *lua.LState, t *kvTable) *lua.LTable {
 	})
 	b.state.Spend(L, len(keys)*bits.Len(uint(len(keys))))
 	slices.SortFunc(keys, compareKeys)
-	list := itemsToLua(L, b.state, keys, 0)
-	sandbox.MarkArray(list)
-	return list
+	return keys
 }
 
+// kvPairs gives the script one key at a time. All of them together, whose length clients may choose, need not fit into script.max_memory.
 func (b *binding) kvPairs(L *lua.LState) int {
-	t, at := b.kvTable(L, "kv.pairs"), 0
+	t := b.kvTable(L, "kv.pairs")
+	keys := b.kvKeys(L, t)
 	next := func(L *lua.LState) int {
-		for keys := L.Get(lua.UpvalueIndex(1)).(*lua.LTable); ; {
-			at++
-			key := sandbox.Item(keys, at)
-			if key == lua.LNil {
+		for {
+			if len(keys) == 0 {
 				return 0
 			}
+			key := keys[0]
+			keys[0], keys = nil, keys[1:]
 			b.state.Spend(L, 4)
-			values, _ := t.get(Copy(L, b.state, "kv.pairs", key))
+			values, _ := t.get(key)
 			if values == nil { // removed meanwhile
 				continue
 			}
-			L.Push(key)
+			L.Push(ToLua(L, b.state, key))
 			if t.replaces() {
 				L.Push(ToLua(L, b.state, values[0]))
 			} else {
@@ -251,6 +253,7 @@ func (b *binding) kvPairs(L *lua.LState) int {
 		}
 	}
 	b.state.Charge(L, 2*costTable)
-	L.Push(L.NewClosure(next, b.kvKeys(L, t)))
+	b.state.Hold(L, len(keys)*costItem)
+	L.Push(L.NewFunction(next))
 	return 1
 }

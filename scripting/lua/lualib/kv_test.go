@@ -257,3 +257,15 @@ func TestKV_TenantOnALowDisk(t *testing.T) {
 		m.after(time.Minute, nil)
 	})
 }
+
+func TestKV_PairsNeedsNoMemoryForAllKeys(t *testing.T) {
+	r := newRig(t)
+	r.KV = newKV(64<<20, nil)
+	table, _ := r.KV.ensure("t", "set")
+	for i := range 1000 {
+		if _, err := table.insert("", []Entry{{fmt.Sprint(i, strings.Repeat("k", 50_000)), true}}, false, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.passes(`local n = 0 for _ in kv.pairs("t") do n = n + 1 end assert(n == 1000)`)
+}
