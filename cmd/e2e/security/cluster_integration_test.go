@@ -9,6 +9,8 @@ import (
 	"fmt"
 	mathrand "math/rand/v2"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -31,6 +33,19 @@ func TestAcceptance_ResourcesOfCluster(t *testing.T) {
 	t.Run("presence churn", func(t *testing.T) {
 		floodCluster(t, presenceChurn, "plugins.events=on", "presence.all.clients=*", "presence.all.mountpoint=acme")
 	})
+	for name, c := range map[string]struct {
+		fields string
+		size   int
+	}{"retained": {"retain = true", 1000}, "streamed": {"qos = 1", 100_000}} {
+		t.Run(name+" copies of a script in another mountpoint", func(t *testing.T) {
+			dir, script := t.TempDir(), `topic_filters = {"copy/#"} hooks = {on_publish = function(m)
+				lunemq.publish{mountpoint = "", topic = m.topic, payload = m.payload, `+c.fields+`} end}`
+			if err := os.WriteFile(filepath.Join(dir, "s.lua"), []byte(script), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			floodCluster(t, unacknowledged(c.size), "plugins.lua=on", "script.script_dir="+dir, "stream.audit.topic=copy/+")
+		})
+	}
 	t.Run("handshakes and large messages", func(t *testing.T) {
 		pair := certtest.NewCA(t, "authority").Issue(t, "broker", nil)
 		floodCluster(t, handshakesAndMessages, "listener.ssl.acme=127.0.0.1:0", "listener.ssl.acme.mountpoint=acme",
@@ -103,6 +118,24 @@ func largestMessages(retain bool) clusterFlood {
 			floods.Go(func() {
 				if refused(6, func(int) error { return c.publish(fmt.Sprint(i%6), payload, retain) }) && retain {
 					acme.t.Error("a retained message was refused")
+				}
+			})
+		}
+	}
+}
+
+// unacknowledged publishes messages of some bytes with QoS 0 to ever new topics.
+func unacknowledged(size int) clusterFlood {
+	return func(x *e2etest.Cluster, acme *tenant, floods *sync.WaitGroup) {
+		payload, end := noise[:size], time.Now().Add(12*time.Second)
+		for i := range 12 {
+			acme.broker = x.Nodes[1+i%3]
+			c := acme.client()
+			floods.Go(func() {
+				for n := 0; time.Now().Before(end); n++ {
+					if c.Send(&packet.Publish{Topic: fmt.Sprint("copy/", i, "-", n), Payload: payload}) != nil {
+						return // it has been paused for too long
+					}
 				}
 			})
 		}
