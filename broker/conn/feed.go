@@ -68,6 +68,12 @@ type FeedMessage struct {
 	Source, Number uint64
 	// Sent, if not nil, is called when the message is sent, under the rules of FeedReader.Done. Until then it may wait for on_deliver.
 	Sent func(now time.Time)
+	// Deadline, unless it is zero, is the time from which the message is not sent any more, but returned as FeedUnsent.
+	Deadline time.Time
+}
+
+func (m *FeedMessage) overdue(now time.Time) bool {
+	return !m.Deadline.IsZero() && !now.Before(m.Deadline)
 }
 
 // FeedResult is what became of a message of a feed.

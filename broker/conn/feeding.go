@@ -393,6 +393,10 @@ func (c *Conn) sendFed(now time.Time, l *feedings, f *feeding) (sent int) {
 		if len(f.waiting) == 0 {
 			f.waiting = nil
 		}
+		if o.message.overdue(now) {
+			l.finish(f, o.message, FeedResult{Outcome: FeedUnsent})
+			continue
+		}
 		if f.sub.NoLocal && o.message.Message.Publisher == c.info.Key { // [MQTT-3.8.3-3]
 			l.finish(f, o.message, FeedResult{Outcome: FeedSkipped})
 			continue
@@ -506,15 +510,20 @@ func (c *Conn) decideFed(ctx context.Context, page []FeedMessage, qos mqtt.QoS) 
 	offers, chain, bytes := make([]fedOffer, len(page)), c.listener.Chain(), 0
 	for i, m := range page {
 		offers[i].message, bytes = m, bytes+m.Message.Size()
-		if !chain.HasOnDeliver() || !chain.DecidesDelivery(m.Message.Topic) || ctx.Err() != nil {
+		if !chain.HasOnDeliver() || !chain.DecidesDelivery(m.Message.Topic) || ctx.Err() != nil || m.overdue(time.Now()) {
 			continue
 		}
+		retry, cancel := ctx, func() {}
+		if !m.Deadline.IsZero() { // or one message for which the hook always fails would hold the subscriber for good
+			retry, cancel = context.WithDeadline(ctx, m.Deadline)
+		}
 		v, as := c.srv.MayDeliver(context.Background(), chain,
-			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic), Retry: ctx})
+			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic), Retry: retry})
 		offers[i].verdict = (session.Verdict{Drop: v.Decision == hook.Deny, Message: as})
-		if v.Decision == hook.Deny && ctx.Err() == nil && !c.info.Ended() {
+		if v.Decision == hook.Deny && retry.Err() == nil && !c.info.Ended() {
 			c.recordDeliveryDrop(m.Message.Topic, v)
 		}
+		cancel()
 	}
 	c.srv.Pressure.AddReceived(bytes)
 	return offers

@@ -34,8 +34,8 @@ var AlarmCallback = alarm.New(alarm.Entry{Text: "script_timer_failing", Number: 
 // defaultMaxTimers applies to a Config that has no MaxTimers.
 const defaultMaxTimers = 10_000
 
-// callbacks calls on_start, the timers and on_stop of one version, in this order and one at a time. They begin when those
-// of the previous version have ended.
+// callbacks calls on_start, the timers and on_stop of one version, in this order and one at a time for each tenant. They begin
+// when those of the previous version have ended.
 //
 // A function exists only in the state that has created it. on_start, on_stop and the timers of the top level are called in
 // one state, the home. A timer that a call has started is called in the state of that call.
@@ -53,7 +53,7 @@ type callbacks struct {
 	haltOnce sync.Once
 	retired  atomic.Bool
 
-	// Owned by the goroutine of run, or with Deps.Inline by the caller of the engine.
+	// Owned by run and its one call at a time outside tenants, or with Deps.Inline by the caller of the engine.
 	home    *resources.Port
 	started bool
 
@@ -167,17 +167,18 @@ func (c *callbacks) run(previous <-chan struct{}) {
 	}
 }
 
-// dispatch calls a timer that is due. That of a tenant gets a goroutine in calls if it may have to wait, so that it delays no timer of others.
+// dispatch calls a timer that is due. If that may have to wait, it gets a goroutine in calls, and delays only the timers of its tenant.
 func (c *callbacks) dispatch(t *resources.Timer, calls *sync.WaitGroup) {
-	v := c.version
-	if !t.Tenant || t.Port == nil || !v.onWorkers.Load() && v.engine.mayCall(v, t.Mountpoint) {
+	v, tenant := c.version, t.TenantName()
+	if !v.onWorkers.Load() && v.engine.mayCall(v, tenant) {
 		c.fire(t)
 		return
 	}
-	resume := c.resources.Suspend(t.Mountpoint)
+	resume := c.resources.Suspend(tenant)
 	calls.Go(func() {
 		defer resume()
-		if v.engine.awaitCall(v, t.Mountpoint, c.halted) {
+		if release, ok := v.engine.awaitCall(c.script, v, tenant, c.halted); ok {
+			defer release()
 			c.fire(t)
 		}
 	})
@@ -335,7 +336,7 @@ func (c *callbacks) call(name string, by resources.Caller, port *resources.Port,
 				e.moveToWorkers(v, fmt.Sprintf("calls of %s execute %d instructions", name, steps))
 			}
 			if in.Reset() {
-				from.put(in)
+				from.putClaimed(in)
 			} else {
 				from.discard(in)
 			}

@@ -30,6 +30,7 @@ type notifications struct {
 	mu      sync.Mutex                  // no other lock is taken while it is held, except those of the ledger
 	queues  map[queueKey][]notification // those that have a worker
 	dropped droppedLog
+	calls   fair.Slots // see awaitCall
 }
 
 // queueKey identifies a queue. Tenants share no worker, because a call may wait for its tenant's share of the states or of a connection pool.
@@ -113,13 +114,14 @@ type observers struct {
 	ctx       context.Context
 	interrupt context.CancelFunc
 
-	mu     sync.RWMutex // held while a goroutine is started; guards closed
-	closed bool
-	done   sync.WaitGroup
+	mu      sync.RWMutex // held while a goroutine is started; guards closed
+	closed  bool
+	closing chan struct{} // closed when closed is set
+	done    sync.WaitGroup
 }
 
 func (o *observers) init(e *Engine) {
-	o.engine, o.seed = e, maphash.MakeSeed()
+	o.engine, o.seed, o.closing = e, maphash.MakeSeed(), make(chan struct{})
 	o.ctx, o.interrupt = context.WithCancel(context.Background())
 }
 
@@ -127,6 +129,9 @@ func (o *observers) init(e *Engine) {
 // the scripts. It takes at most 2 * drainTimeout.
 func (o *observers) close(scripts []*Script) {
 	o.mu.Lock()
+	if !o.closed {
+		close(o.closing)
+	}
 	o.closed = true
 	o.mu.Unlock()
 	done := make(chan struct{})
@@ -164,16 +169,22 @@ func (e *core) mayCall(v *version, tenant string) bool {
 	return tenant == "" || v == nil || !v.hasSideEffects || e.deps.Backlogged == nil || !e.deps.Backlogged(tenant)
 }
 
-// awaitCall waits until mayCall. It returns false if stop is closed first.
-func (e *core) awaitCall(v *version, tenant string, stop <-chan struct{}) bool {
+// awaitCall waits until mayCall, and then for the turn of a tenant, "" = none. The background calls of all tenants together get half of the
+// states, or the workers of two, so that they neither keep those from deciding hooks nor time out behind each other. It returns false if
+// stop ends the wait for mayCall. Otherwise the caller must call release.
+func (e *core) awaitCall(s *Script, v *version, tenant string, stop <-chan struct{}) (release func(), ok bool) {
+	if tenant == "" || v == nil {
+		return func() {}, true
+	}
 	for !e.mayCall(v, tenant) {
 		select {
 		case <-time.After(2 * time.Millisecond):
 		case <-stop:
-			return false
+			return nil, false
 		}
 	}
-	return true
+	release, _ = s.notifications.calls.Take(context.Background(), "", max(2*queues, len(v.pool.free)/2)) // only the context could fail
+	return release, true
 }
 
 // inBackground runs f in a goroutine of its own. It creates missing Lua states, which would take too long
@@ -204,7 +215,9 @@ func (o *observers) enqueue(s *Script, key mqtt.SessionKey, fill func(*schema.Va
 	queue := queueKey{fair.Tenant(memory), maphash.Comparable(o.seed, key) % queues}
 	if memory == nil || memory.Reserve(schema.NotificationBytes(fill)) == nil {
 		idle, ok = s.notifications.put(queue, notification{func() {
-			o.engine.awaitCall(s.current.Load(), queue.tenant, o.ctx.Done())
+			if release, ok := o.engine.awaitCall(s, s.current.Load(), queue.tenant, o.closing); ok { // a stop does not wait for commits
+				defer release()
+			}
 			f()
 			if o.ctx.Err() == nil {
 				done()

@@ -312,6 +312,13 @@ func (p *pool) put(in *instance) {
 	}
 }
 
+// putClaimed is put after a claim. Waiting calls come first, so that the timers of several tenants cannot keep a state among themselves.
+func (p *pool) putClaimed(in *instance) {
+	if !p.handToWaiter(in) {
+		p.put(in)
+	}
+}
+
 // putFree stores a state, if possible where it was, and returns the cell. There is one for each state, but other calls may
 // change which is empty.
 func (p *pool) putFree(in *instance) *cell {

@@ -21,6 +21,7 @@ import (
 	"github.com/lunemq/lunemq/scripting/lua/luaconv"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
+	"github.com/lunemq/lunemq/scripting/resources"
 	"github.com/lunemq/lunemq/scripting/wasm/wasmtest"
 )
 
@@ -97,6 +98,39 @@ func TestBackground_BlockedTenantDelaysNoOther(t *testing.T) {
 	r.notifyMany("acme")
 	r.logged(r.notifyMany("beta")...)
 }
+
+func TestPool_ClaimsDoNotStarveCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPool(1, 10, func() (*instance, error) { return &instance{runner: portOnly{port: new(resources.Port)}}, nil })
+		first, _ := p.take("", time.Second)
+		for range 2 {
+			go func() {
+				for range 20 {
+					if in, _, err := claim(first.Port(), time.Hour, p); err == nil {
+						<-time.After(time.Second)
+						p.putClaimed(in)
+					}
+				}
+			}()
+		}
+		synctest.Wait()
+		p.put(first)
+		if in, err := p.take("", 5*time.Second); err != nil {
+			t.Error(err)
+		} else {
+			p.put(in)
+		}
+		<-time.After(time.Minute)
+	})
+}
+
+// portOnly is a state that can only be claimed.
+type portOnly struct {
+	runner
+	port *resources.Port
+}
+
+func (s portOnly) Port() *resources.Port { return s.port }
 
 // Hooks and timers that may publish wait for the commits of their own tenant, and only for those.
 func TestBackground_WaitsForTheCommitsOfItsTenant(t *testing.T) {

@@ -65,7 +65,7 @@ func (p *Port) Raise(name, text string, severity alarm.Severity) (ok bool, err e
 	}
 	name = alarmName(name)
 	s, h := p.set, p.set.host
-	next := &raised{kind: AlarmWarning, text: cmp.Or(alarmText(text), name), changed: h.Now(), tenant: p.Caller.tenant()}
+	next := &raised{kind: AlarmWarning, text: cmp.Or(alarmText(text), name), changed: h.Now(), tenant: p.Caller.TenantName()}
 	if severity == alarm.Critical {
 		next.kind = AlarmCritical
 	}

@@ -120,7 +120,7 @@ func (p *Port) Update(m *Metric, o Operation, v float64, labels ...string) (ok b
 	if err := m.CheckLabels(len(labels)); err != nil || f == nil {
 		return err == nil, err
 	}
-	switch now, u := p.set.host.Now(), f.For(p.Caller.tenant()); o {
+	switch now, u := p.set.host.Now(), f.For(p.Caller.TenantName()); o {
 	case Add:
 		return u.Add(now, v, labels...), nil
 	case Assign:

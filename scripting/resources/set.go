@@ -90,7 +90,7 @@ type Set struct {
 	ports     int              // created so far
 	initial   []*Timer         // started by the top level of the first state
 	lanes     map[string]*lane // by mountpoint
-	suspended map[string]bool  // by mountpoint, see Suspend
+	suspended map[string]bool  // by tenant, see Suspend
 	turns     uint64           // timers that have fired
 	pending   map[int64]*Timer
 	halted    bool

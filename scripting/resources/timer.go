@@ -41,8 +41,8 @@ type Caller struct {
 	Retained   int64  // bytes that the timer's callback keeps alive
 }
 
-// tenant returns the mountpoint if it is a tenant, otherwise "".
-func (c *Caller) tenant() string {
+// TenantName returns the mountpoint if it is a tenant, otherwise "".
+func (c *Caller) TenantName() string {
 	if c.Tenant {
 		return c.Mountpoint
 	}
@@ -184,8 +184,8 @@ func (s *Set) First() (*Timer, time.Time) {
 	defer s.mu.Unlock()
 	var first *lane
 	now := s.host.Now()
-	for mountpoint, l := range s.lanes {
-		if !s.suspended[mountpoint] && (first == nil || l.precedes(first, now)) {
+	for _, l := range s.lanes {
+		if !s.suspended[l.queue[0].TenantName()] && (first == nil || l.precedes(first, now)) {
 			first = l
 		}
 	}
@@ -209,18 +209,18 @@ func (l *lane) precedes(other *lane, now time.Time) bool {
 	return heads.Less(0, 1)
 }
 
-// Suspend makes First ignore the timers of a mountpoint until resume is called.
-func (s *Set) Suspend(mountpoint string) (resume func()) {
+// Suspend makes First ignore the timers of a tenant, or with "" all others, until resume is called.
+func (s *Set) Suspend(tenant string) (resume func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.suspended == nil {
 		s.suspended = map[string]bool{}
 	}
-	s.suspended[mountpoint] = true
+	s.suspended[tenant] = true
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		delete(s.suspended, mountpoint)
+		delete(s.suspended, tenant)
 		s.signal()
 	}
 }

@@ -319,7 +319,7 @@ func untilGone(ctx context.Context, gone func() bool) (context.Context, func()) 
 }
 
 // AuthOnRegister implements hook.AuthOnRegister. The request ends when the client
-// disconnects, unless it is for a tenant and has been sent.
+// disconnects. That of a tenant waits for the response once it has been sent, and is then refused.
 func (h *Hooks) AuthOnRegister(ctx context.Context, q *hook.Register) (hook.Verdict, *hook.RegisterResult) {
 	ctx, end := untilGone(ctx, q.Gone)
 	defer end()

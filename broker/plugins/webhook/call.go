@@ -45,7 +45,7 @@ func (e *Engine) call(ctx context.Context, t *target, tenant string, body []byte
 	s.elapsed.Add(took.Microseconds())
 	s.total.ElapsedMS.Inc(took.Milliseconds())
 	switch {
-	case err == nil:
+	case err == nil && (tenant == "" || ctx.Err() == nil): // a late login would take over the client's next connection
 	case ctx.Err() != nil:
 		s.cancelled.Add(1)
 		s.total.Cancelled.Inc(1)

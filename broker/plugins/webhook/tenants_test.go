@@ -4,9 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"net/http"
-	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -153,13 +152,13 @@ func TestConnections_HangUpKeepsTheConnectionOfATenant(t *testing.T) {
 	r := newRig(t, defaults())
 	r.e.deps.Cache = fair.All(new(ledger.Ledger).Pool(ledger.Budget{}))
 	ctx, hangUp := context.WithCancel(background)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		hangUp()
-		_, _ = io.WriteString(w, `{"result":"ok"}`)
-	}))
-	defer server.Close()
-	r.register("auth_on_register", func(w *Webhook) { w.Endpoint, w.Timeout = urlOf(t, server.URL), time.Hour })
-	if v, _ := r.hooks.AuthOnRegister(ctx, &hook.Register{Client: client(mqtt.V311)}); v.Decision != hook.OK {
-		t.Errorf("the request was abandoned: %+v", v)
-	}
+	r.register("auth_on_register", func(w *Webhook) { w.Timeout = time.Hour })
+	r.e.client.Store(&http.Client{Transport: &http.Transport{Proxy: func(q *http.Request) (*url.URL, error) {
+		if hangUp(); q.Context().Err() != nil {
+			t.Error("the request was abandoned")
+		}
+		return nil, nil
+	}, DisableKeepAlives: true}})
+	v, _ := r.hooks.AuthOnRegister(ctx, &hook.Register{Client: client(mqtt.V311)})
+	has(t, "the login", v.Reason, "the client disconnected")
 }

@@ -250,6 +250,10 @@ func (p *pool) take(ctx context.Context, s *source, r *request) {
 	} else if s.ready.IsZero() {
 		s.ready = now
 	}
+	var deadline time.Time
+	if timeout := p.part.queue.settings.Load().AckTimeout; timeout > 0 {
+		deadline = now.Add(timeout)
+	}
 	for i, g := range a.Grants {
 		p.deliveries++
 		x := &delivery{from: s, to: p.subscribers[g.Subscriber], token: p.deliveries, number: a.entries[i].Number, serial: s.taken,
@@ -262,7 +266,7 @@ func (p *pool) take(ctx context.Context, s *source, r *request) {
 			continue
 		}
 		s.held[x] = struct{}{}
-		x.to.addLocked(x, broker.FeedMessage{Message: labelled(&a.entries[i], g.Attempt), Number: x.token, Sent: x.noteSent})
+		x.to.addLocked(x, broker.FeedMessage{Message: labelled(&a.entries[i], g.Attempt), Number: x.token, Sent: x.noteSent, Deadline: deadline})
 	}
 }
 

@@ -252,9 +252,7 @@ func TestAckTimeoutRunsFromTheDelivery(t *testing.T) {
 			<-time.After(outage)
 			close(h)
 			job := brokertest.Next[*packet.Publish](w)
-			if outage > time.Minute { // it was offered again meanwhile
-				ack(w, 0, brokertest.Next[*packet.Publish](w))
-			}
+			r.receive(w, "") // no second copy
 			<-time.After(50 * time.Second)
 			ack(w, 0, job)
 			r.counts(counts{Subscribers: 1, Completed: 1})

@@ -13,6 +13,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
 
@@ -93,7 +94,7 @@ func (b *binding) httpDo(L *lua.LState, what, method string) int {
 	ctx, cancel := b.state.Context()
 	defer cancel()
 	pool, release, err := b.http.Use(ctx, text(L, 1))
-	if err != nil && ctx.Err() != nil { // as for a call that has waited in the client's queue
+	if err != nil && ctx.Err() != nil || errors.Is(err, fair.ErrBusy) { // as for a call that has waited in the client's queue
 		b.log().Warn("an HTTP request of the script failed", "method", method, "err", b.state.ErrorText(err))
 		L.Push(lua.LFalse)
 		return 1

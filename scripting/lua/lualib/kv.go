@@ -197,7 +197,7 @@ func (b *binding) kvIncr(L *lua.LState) int {
 
 func (b *binding) kvExpire(L *lua.LState) int {
 	t, key := b.kvRow(L, "kv.expire")
-	L.Push(lua.LBool(t.expire(key, lifetime(L, "kv.expire", L.Get(3)))))
+	L.Push(lua.LBool(t.expire(b.mountpoint(), key, lifetime(L, "kv.expire", L.Get(3)))))
 	return 1
 }
 
@@ -252,8 +252,9 @@ func (b *binding) kvPairs(L *lua.LState) int {
 			return 2
 		}
 	}
-	b.state.Charge(L, 2*costTable)
-	b.state.Hold(L, len(keys)*costItem)
-	L.Push(L.NewFunction(next))
+	b.state.Charge(L, 2*costTable+len(keys)*costItem)
+	list := L.NewUserData()
+	list.Value = sandbox.Weight(len(keys) * costItem)
+	L.Push(L.NewClosure(next, list))
 	return 1
 }

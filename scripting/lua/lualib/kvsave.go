@@ -51,6 +51,9 @@ func OpenKV(cfg *Config, records Records, owners fair.Pool, report func(error)) 
 	})
 	err = errors.Join(err, damaged)
 	if err != nil {
+		for _, t := range s.all() {
+			t.clear() // ends the charges
+		}
 		return nil, fmt.Errorf("scripting: cannot load the persistent tables of kv: %w", err)
 	}
 	s.saver = &kvSaver{records: records, report: report}
@@ -181,8 +184,8 @@ func (t *kvTable) addRecord(c *kvCommit, key any, paced bool) bool {
 		for _, h := range r.holds {
 			end = appendValue(appendValue(end, fair.Tenant(h)), float64(h.Size()))
 		}
-		if len(r.holds) > 0 && t.store.Accounts != nil {
-			payer = t.store.Accounts.Of(fair.Tenant(r.holds[len(r.holds)-1]))
+		if t.store.Accounts != nil {
+			payer = t.store.Accounts.Of(r.writer)
 		}
 	}
 	t.mu.RUnlock()
@@ -289,7 +292,7 @@ func (k *KV) load(record []byte, owners fair.Pool) (err error) {
 		k.tables[name], t.persistent = t, true
 		k.used.Add(kvTableCost + int64(len(name)))
 	}
-	t.set(key, values.Items, int64(r.number(8)))
+	t.set("", key, values.Items, int64(r.number(8)))
 	row := t.rows[key]
 	k.used.Add(row.cost())
 	for r.at < len(r.in) {

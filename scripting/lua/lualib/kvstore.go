@@ -18,8 +18,8 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 )
 
-// KV has the tables of the library kv. Safe for concurrent use. No other lock is taken while its locks are held,
-// except that a dry run reads the tables of its parent.
+// KV has the tables of the library kv. Safe for concurrent use. Only those of the ledger are taken while its locks are held,
+// and a dry run reads the tables of its parent.
 type KV struct {
 	// Tenants, if set before the first call, has the memory of the rows that calls for tenants write.
 	Tenants fair.Pool
@@ -69,6 +69,7 @@ type kvRow struct {
 	values  []any          // at least one; the elements are immutable
 	expires int64          // as KV.now, 0 = never
 	index   int            // in kvTable.expiring, if expires is not 0
+	writer  string         // the mountpoint of the call that has changed it last, which pays for saving it
 	holds   []*ledger.Hold // in KV.Tenants, one for each tenant that has written a value
 }
 
@@ -238,7 +239,7 @@ func (k *KV) copyFromParentLocked(name string) *kvTable {
 	x := k.newTable(t.name, t.kind)
 	x.ttl = t.ttl
 	for _, r := range t.rows {
-		x.set(r.key, slices.Clip(r.values), r.expires)
+		x.set("", r.key, slices.Clip(r.values), r.expires)
 	}
 	k.tables[t.name] = x
 	return x
@@ -315,13 +316,13 @@ func (t *kvTable) deadline(ttl time.Duration) int64 {
 }
 
 // set replaces or adds a row. The caller has counted its memory. t.mu must be held for writing.
-func (t *kvTable) set(key any, values []any, expires int64) {
+func (t *kvTable) set(writer string, key any, values []any, expires int64) {
 	r := t.rows[key]
 	if r == nil {
 		r = &kvRow{key: key}
 		t.rows[key] = r
 	}
-	r.values = values
+	r.values, r.writer = values, writer
 	if r.expires != expires {
 		if r.expires != 0 {
 			heap.Remove(&t.expiring, r.index)
@@ -405,10 +406,10 @@ func (t *kvTable) insert(mountpoint string, list []Entry, onlyNew bool, ttl time
 		}
 		if t.kind == "bag" && slices.ContainsFunc(values, func(v any) bool { return reflect.DeepEqual(v, e.Value) }) {
 			t.store.used.Add(-kvCost(e.Value))
-			t.set(e.Key, values, expires)
+			t.set(mountpoint, e.Key, values, expires)
 			continue
 		}
-		t.set(e.Key, append(values, e.Value), expires)
+		t.set(mountpoint, e.Key, append(values, e.Value), expires)
 		t.charge(e.Key, mountpoint)
 	}
 	return true, nil
@@ -425,7 +426,7 @@ func (t *kvTable) incr(mountpoint string, key any, by float64, ttl time.Duration
 		if err := t.takeFor(mountpoint, keyCost(key)+kvCost(by)); err != nil {
 			return 0, err
 		}
-		t.set(key, []any{by}, t.deadline(ttl))
+		t.set(mountpoint, key, []any{by}, t.deadline(ttl))
 		t.charge(key, mountpoint)
 		return by, nil
 	}
@@ -433,12 +434,12 @@ func (t *kvTable) incr(mountpoint string, key any, by float64, ttl time.Duration
 	if !ok {
 		return 0, errors.New("the value of the key is not a number")
 	}
-	t.set(key, []any{n + by}, old.expires)
+	t.set(mountpoint, key, []any{n + by}, old.expires)
 	return n + by, nil
 }
 
 // expire sets the lifetime of a key, 0 = unlimited, and reports whether the key exists.
-func (t *kvTable) expire(key any, ttl time.Duration) bool {
+func (t *kvTable) expire(mountpoint string, key any, ttl time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.forChange(key)
@@ -446,9 +447,9 @@ func (t *kvTable) expire(key any, ttl time.Duration) bool {
 	case r == nil:
 		return false
 	case ttl == 0:
-		t.set(key, r.values, 0)
+		t.set(mountpoint, key, r.values, 0)
 	default:
-		t.set(key, r.values, t.deadline(ttl))
+		t.set(mountpoint, key, r.values, t.deadline(ttl))
 	}
 	return true
 }

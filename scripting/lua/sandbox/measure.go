@@ -111,10 +111,14 @@ func (w *walker) visit(v lua.LValue) {
 			w.add(f.Fn)
 		}
 	case *lua.LUserData:
-		w.size += costTable
+		weight, _ := x.Value.(Weight)
+		w.size += costTable + int64(weight)
 		w.add(x.Metatable)
 	}
 }
+
+// Weight is the Value of a userdata that stands for so many bytes of Go memory, such as those that a Go function refers to.
+type Weight int
 
 func (w *walker) function(fn *lua.LFunction) {
 	w.size += costClosure + int64(len(fn.Upvalues))*costSlot
