@@ -116,7 +116,7 @@ func (s *Schedule) countLocked(m *mqtt.Message, sign int64) {
 	size := sign * int64(m.Size())
 	s.stats.Entries += sign
 	s.stats.Bytes += size
-	s.pool.Charge(payer(m), size)
+	s.pool.Charge(ledger.PayerOf(m), size)
 }
 
 // parseLocked returns m as it is to be stored, and its due time. accepted skips the checks whose result may have changed
@@ -150,7 +150,7 @@ func (s *Schedule) parseLocked(now time.Time, m *mqtt.Message, accepted bool) (m
 
 // roomLocked returns an error if m would exceed the limit, or the share of its user or tenant.
 func (s *Schedule) roomLocked(m *mqtt.Message) error {
-	switch err := s.pool.Check(payer(m), int64(m.Size())); {
+	switch err := s.pool.Check(ledger.PayerOf(m), int64(m.Size())); {
 	case errors.Is(err, ledger.ErrFull) || s.stats.MaxBytes == 0:
 		return &Refusal{mqtt.QuotaExceeded, "too many messages are delayed", &s.queue, ErrFull}
 	case errors.Is(err, ledger.ErrUserShare):
@@ -175,7 +175,7 @@ func (s *Schedule) Refuses(m *mqtt.Message) error {
 		err = s.unavailable()
 	}
 	if err == nil {
-		err = s.diskRefusal(m.Mountpoint, payer(m), int64(stored.Size()))
+		err = s.diskRefusal(m.Mountpoint, ledger.PayerOf(m), int64(stored.Size()))
 	}
 	if err == nil && m.QoS > mqtt.AtMostOnce {
 		err = downstream(&stored)
@@ -203,7 +203,7 @@ func (s *Schedule) Record(now time.Time, burst *packet.Burst, acked bool, b *sto
 			s.stats.DroppedFull++
 			s.traceDrop(burst.Template, "spool_full")
 			s.set.changed()
-		case !acked && s.diskRefusal(m.Mountpoint, payer(&m), int64(m.Size())) != nil:
+		case !acked && s.diskRefusal(m.Mountpoint, ledger.PayerOf(&m), int64(m.Size())) != nil:
 			s.stats.DroppedStore++
 			s.traceDrop(burst.Template, "store_unavailable")
 		default:

@@ -38,12 +38,10 @@ const largeShare = 32
 // owner returns who is charged for the entry, which is the same after it has been stored.
 func (e *Entry) owner() mqtt.Principal {
 	if e.Message.StoresOwner() {
-		return payer(e.Message)
+		return ledger.PayerOf(e.Message)
 	}
 	return mqtt.Principal{}
 }
-
-func payer(m *mqtt.Message) mqtt.Principal { return ledger.Payer(m.Mountpoint, m.Owner) }
 
 func bytesByOwner(list []mark) map[mqtt.Principal]int64 {
 	sums, bytes := map[mqtt.Principal]int64{}, int64(0)
@@ -108,7 +106,7 @@ func (s *Spool) checkDiskLocked(m *mqtt.Message) error {
 	}
 	x := diskClaim{mountpoint: m.Mountpoint, size: int64(m.Size())}
 	if s.fair.Load() && !m.Owner.IsZero() || m.StoresOwner() {
-		x.owner = payer(m)
+		x.owner = ledger.PayerOf(m)
 	}
 	s.chargeLocked()
 	err := s.diskRefusal(x.mountpoint, x.owner, x.size)

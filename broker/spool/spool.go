@@ -133,7 +133,7 @@ func (s *Spool) atMaxEntriesLocked() bool {
 // Refuses implements router.Recorder.
 func (s *Spool) Refuses(m *mqtt.Message) error {
 	s.mu.Lock()
-	full, unfair := s.fullLocked(), m != nil && s.exceedsShareLocked(payer(m), int64(m.Size()))
+	full, unfair := s.fullLocked(), m != nil && s.exceedsShareLocked(ledger.PayerOf(m), int64(m.Size()))
 	noDisk := s.checkDiskLocked(m)
 	s.mu.Unlock()
 	if unfair && !full {
@@ -159,7 +159,7 @@ func (s *Spool) Record(now time.Time, burst *packet.Burst, acked bool, b *store.
 	}
 	for ; n < burst.Count; n++ {
 		m := burst.Message(n)
-		if !acked && (s.fullLocked() || s.exceedsShareLocked(payer(m), int64(m.Size()))) || s.atMaxEntriesLocked() {
+		if !acked && (s.fullLocked() || s.exceedsShareLocked(ledger.PayerOf(m), int64(m.Size()))) || s.atMaxEntriesLocked() {
 			s.stats.DroppedFull += int64(burst.Count - n)
 			s.traceDrop(m, "spool_full")
 			s.set.changed()

@@ -20,6 +20,7 @@ var (
 	startAndTrap    = strings.Repeat("t", 5)
 	startAndGrow    = strings.Repeat("t", 6) // by one page
 	trapUnlessFired = strings.Repeat("t", 7)
+	markAsFired     = strings.Repeat("t", 8)
 )
 
 // tenantModule returns a module whose timers have their data in its memory: a timer traps if its mark there is missing.
@@ -36,7 +37,7 @@ func tenantModule(instances int) string {
 	more := slices.Concat(n(32), []byte{0x40, 0, 0x1a})
 	body := slices.Concat(on(startTimer, start), on(trap, unreachable), on(grow, more), on(exhaust, slices.Repeat(more, 5)),
 		on(startAndTrap, start, unreachable), on(startAndGrow, start, n(1), []byte{0x40, 0, 0x1a}),
-		on(trapUnlessFired, n(4), load, []byte{0x45, 0x04, 0x40, 0x00, 0x0b}), wasmtest.Answer(0, 0))
+		on(markAsFired, n(4), n(1), store), on(trapUnlessFired, n(4), load, []byte{0x45, 0x04, 0x40, 0x00, 0x0b}), wasmtest.Answer(0, 0))
 	// A timer sets the address 4 to 1.
 	check := slices.Concat([]byte{0x20, 0, 0xa7}, n(0), load, []byte{0x4b, 0x04, 0x40, 0x00, 0x0b}, n(4), n(1), store)
 	return string(wasmtest.Module{
@@ -69,8 +70,22 @@ func TestWasm_TimersSurviveTheFailedCallOfATenant(t *testing.T) {
 			t.Errorf("%d bytes are charged, want those of one checkpoint", n)
 		}
 		r.expectTimers(6, 2)
-		if n := pool.Used(); n != 0 {
+		if n := pool.Used(); n != 0 && instances == 0 {
 			t.Errorf("%d bytes are charged after the last timer", n)
+		}
+	}
+}
+
+func TestWasm_KeptStateSurvivesTheFailedCallOfATenant(t *testing.T) {
+	for _, other := range []*hook.Client{alice, beta} {
+		_, tenants := tenantPool(0)
+		r := startTenants(t, Deps{Instances: tenants}, "a.wasm", tenantModule(1))
+		r.expect(alice, "ninebytes", "next")
+		r.expect(acme, "ninebytes", "next") // its checkpoint lacks the mark
+		r.expect(other, markAsFired, "next")
+		for _, failure := range []string{trap, exhaust, trap} {
+			r.expect(acme, failure, "deny error")
+			r.expect(other, trapUnlessFired, "next")
 		}
 	}
 }

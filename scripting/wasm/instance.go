@@ -122,6 +122,9 @@ func (in *Instance) Values() *schema.Values { return &in.values }
 func (in *Instance) Begin(ctx context.Context, l sandbox.Limits) {
 	in.budget.begin(ctx, &l)
 	in.memory.begin(&l)
+	if in.keeps {
+		in.tenants.noteCaller(in.port.Caller.Mountpoint)
+	}
 	if in.port.Caller.Tenant {
 		in.beginForTenant()
 	}

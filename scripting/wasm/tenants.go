@@ -15,6 +15,10 @@ type tenants struct {
 	growths        []growth
 	added          map[string]int // the sum of growths by tenant
 	checkpoint     *checkpoint    // nil = none
+
+	// Only if the instance keeps its state:
+	caller *string // the mountpoint of the last call; nil = there was none
+	mixed  bool    // calls for several mountpoints have left their data
 }
 
 // growth is the charge for memory that a call has added.
@@ -24,12 +28,12 @@ type growth struct {
 	hold        *ledger.Hold
 }
 
-// checkpoint is the state to which an instance returns if a call for a tenant fails while the instance has timers of others. Their
-// callbacks are in its memory.
+// checkpoint is the state to which an instance returns if a call for a tenant fails while the instance has timers of others, whose
+// callbacks are in its memory, or keeps their data.
 type checkpoint struct {
 	snapshot
 	revision int64 // of the timers, see resources.Port.Revision
-	outdated bool  // a callback has begun since it was made
+	outdated bool  // a callback, or a call for another mountpoint, has begun since it was made
 	holds    []*ledger.Hold
 }
 
@@ -75,15 +79,26 @@ func (t *tenants) releaseAbove(size int) {
 	})
 }
 
+// noteCaller keeps a failed call from undoing those for other mountpoints, in an instance that keeps its state.
+func (t *tenants) noteCaller(mountpoint string) {
+	if t.caller != nil && *t.caller == mountpoint {
+		return
+	}
+	t.mixed, t.caller = t.caller != nil, new(mountpoint)
+	if t.checkpoint != nil {
+		t.checkpoint.outdated = true
+	}
+}
+
 // beginForTenant limits the memory to the tenant's share of the instance, and makes a checkpoint if the call needs one. The last
-// one serves until a timer starts, fires or ends.
+// one serves until a timer starts, fires or ends, or noteCaller outdates it.
 func (in *Instance) beginForTenant() {
 	t, m, tenant := &in.tenants, &in.memory, in.port.Caller.Mountpoint
 	t.size, t.capacity = len(m.bytes), cap(m.bytes)
 	m.limit = int64(t.size) + quota.Room(int64(t.added[tenant]), m.limit-int64(t.size))
 	revision, shared := in.port.Revision()
 	switch {
-	case !shared:
+	case !shared && !t.mixed:
 		t.dropCheckpoint()
 		return
 	case t.checkpoint == nil:

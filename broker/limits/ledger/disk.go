@@ -65,6 +65,10 @@ func (l *Ledger) CheckDisk(mountpoint string, who mqtt.Principal, n int64) error
 	if n <= 0 || !l.DiskIsShort() {
 		return nil
 	}
+	place := mountpoint
+	if own := who.Identity().Mountpoint; own != "" { // see PayerOf
+		mountpoint = own
+	}
 	tenant := l.isTenant(mountpoint)
 	room := l.DiskRoom(tenant)
 	if room < 0 {
@@ -78,6 +82,11 @@ func (l *Ledger) CheckDisk(mountpoint string, who mqtt.Principal, n int64) error
 	}
 	for _, p := range l.disk.byMountpoint[mountpoint] {
 		all, own = all+p.Used(), own+p.UsedBy(who)
+	}
+	if place != mountpoint {
+		for _, p := range l.disk.byMountpoint[place] {
+			all, own = all+p.UsedIn(mountpoint), own+p.UsedBy(who)
+		}
 	}
 	if tenant {
 		room = quota.Room(all, room)

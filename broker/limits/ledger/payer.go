@@ -1,6 +1,10 @@
 package ledger
 
-import "github.com/lunemq/lunemq/broker/mqtt"
+import (
+	"cmp"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
 
 // Payer returns the principal to charge for what p holds in a mountpoint. An unverified name identifies no user, so all
 // of those pay as one. What has no known owner still counts for its tenant.
@@ -13,6 +17,12 @@ func Payer(mountpoint string, p mqtt.Principal) mqtt.Principal {
 	}
 	id.Mountpoint = mountpoint
 	return id.Principal()
+}
+
+// PayerOf is Payer for a message that is stored for its owner. If a hook has moved it out of a mountpoint other than the default one, it
+// still counts there: otherwise it would escape the limits of a tenant.
+func PayerOf(m *mqtt.Message) mqtt.Principal {
+	return Payer(cmp.Or(m.Publisher.Mountpoint, m.Mountpoint), m.Owner)
 }
 
 // Mountpoint returns the principal that stands for all clients of a mountpoint. That of the default one is zero.

@@ -212,7 +212,7 @@ func policyRefusal(result *ldaplib.SimpleBindResult) string {
 	return ""
 }
 
-// awaitTurn keeps the logins of a mountpoint other than the default one from queueing for connections ahead of all others. It returns
+// awaitTurn limits the logins of a mountpoint other than the default one to three quarters of the connections. It returns
 // errBusy after ldap.timeout, or when the connection ends. Otherwise the caller must call release.
 func (d *directory) awaitTurn(ctx context.Context, c *hook.Client) (release func(), err error) {
 	mountpoint := c.Key.Mountpoint
@@ -221,7 +221,7 @@ func (d *directory) awaitTurn(ctx context.Context, c *hook.Client) (release func
 	}
 	ctx, cancel := context.WithTimeout(c.WaitContext(ctx), d.config.Timeout)
 	defer cancel()
-	if release, err = d.turns.Take(ctx, mountpoint, 2*d.config.MaxConnections); err != nil { // for searches and binds
+	if release, err = d.turns.Take(ctx, mountpoint, max(1, 3*d.config.MaxConnections/4)); err != nil {
 		return nil, errBusy
 	}
 	return release, nil

@@ -98,8 +98,8 @@ func TestLogin_TenantsTakeTurns(t *testing.T) {
 		login("beta", &beta)
 		leave() // ends the wait for a turn, but not that for a connection
 		synctest.Wait()
-		if acme.Load() != 2 || beta.Load() != 1 {
-			t.Errorf("%d logins of acme and %d of beta queue for the connection, want 2 and 1", acme.Load(), beta.Load())
+		if acme.Load() != 1 || beta.Load() != 1 {
+			t.Errorf("%d logins of acme and %d of beta queue for the connection, want 1 and 1", acme.Load(), beta.Load())
 		}
 		logins.Wait()
 	})

@@ -31,6 +31,7 @@ func secured(t *testing.T, pair tls.Certificate, clients *certtest.CA) string {
 	if clients != nil {
 		s.TLS.ClientAuth, s.TLS.ClientCAs = tls.RequireAndVerifyClientCert, x509.NewCertPool()
 		s.TLS.ClientCAs.AddCert(clients.Cert)
+		s.TLS.MaxVersion = tls.VersionTLS12 // in 1.3 the refusal follows the handshake, and net/http may report the closed connection instead
 	}
 	s.StartTLS()
 	t.Cleanup(s.Close)
@@ -64,7 +65,7 @@ func TestTLS(t *testing.T) {
 		{"no list to be had", secured(t, nolist.TLS(), nil), nil, ""},
 		{"depth", secured(t, between.Issue(t, "deep", nil).TLS(between), nil), func(s *Security) { s.Depth = 0 }, "webhooks.depth allows 0"},
 		{"depth enough", secured(t, between.Issue(t, "deep", nil).TLS(between), nil), func(s *Security) { s.Depth = 1 }, ""},
-		{"no client certificate", secured(t, good.TLS(), other), nil, "certificate required"},
+		{"no client certificate", secured(t, good.TLS(), other), nil, "handshake failure"},
 		{"client certificate", secured(t, good.TLS(), other), func(s *Security) { s.CertFile, s.KeyFile = me.CertFile, me.KeyFile }, ""},
 	} {
 		cfg := defaults()

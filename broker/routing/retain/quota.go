@@ -100,7 +100,7 @@ func (s *Store) refusesLocked(sp *space, m *mqtt.Message) error {
 	if err := s.refusesTopicLocked(sp, m); err != nil {
 		return err
 	}
-	payer := ledger.Payer(m.Mountpoint, m.Owner)
+	payer := ledger.PayerOf(m)
 	if s.ledger.DiskIsShort() && !payer.IsZero() {
 		if err := s.ledger.CheckDisk(m.Mountpoint, payer, s.growthLocked(sp, m)); err != nil {
 			return err

@@ -127,3 +127,25 @@ func TestRoom_LongNamesAreCharged(t *testing.T) {
 }
 
 func user(n uint16) mqtt.Principal { return mqtt.Identity{Name: fmt.Sprint(n)}.Principal() }
+
+// A hook may move the messages of a tenant's users to another mountpoint.
+func TestRoom_MovedMessagesCountForTheirTenant(t *testing.T) {
+	s, l := New(), &ledger.Ledger{IsTenant: func(string) bool { return true }}
+	s.ChargeTo(l, ledger.Budget{TenantLimit: func(mountpoint string) int64 { return 100_000 }})
+	publish := func(i, size int) {
+		owner := mqtt.Identity{Mountpoint: "acme", Source: mqtt.SourceBroker, Name: fmt.Sprint(i)}.Principal()
+		s.Publish(&mqtt.Message{Publisher: mqtt.SessionKey{Mountpoint: "acme"}, Topic: fmt.Sprint(i), Payload: make([]byte, size), Owner: owner}, func() {}, false)
+	}
+	for i := range 100 {
+		publish(i, 10_000)
+	}
+	if n := s.pool.UsedIn("acme"); n < 50_000 || n > 100_000 || n != s.pool.Used() {
+		t.Errorf("%d of %d bytes are charged to the tenant", n, s.pool.Used())
+	}
+	for i := range 100 {
+		publish(i, 0)
+	}
+	if s.pool.Used() != 0 {
+		t.Errorf("still charged: %v", s.pool.Charges())
+	}
+}
