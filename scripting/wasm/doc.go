@@ -5,7 +5,7 @@
 // imports.go has the functions that modules import for metrics, alarms and timers.
 // tenants.go keeps the calls for one tenant from taking the memory or the timers of others.
 // Package meter makes modules count their instructions. A module has no access to files, the
-// network or the environment.
+// network or the broker's environment.
 //
 // Read first: module.go, then instance.go.
 package wasm

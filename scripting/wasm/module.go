@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -240,7 +241,9 @@ func (in *Instance) instantiate() error {
 	}
 	cfg := wazero.NewModuleConfig().WithName("").WithStartFunctions().WithRandSource(&random{&in.budget, rand.Reader}).
 		WithStdout(&in.output).WithStderr(&in.output).WithWalltime(wall, resolution).
-		WithNanotime(func() int64 { return now().UnixMilli() * 1e6 }, resolution)
+		WithNanotime(func() int64 { return now().UnixMilli() * 1e6 }, resolution).
+		// Otherwise a module in Go lets the garbage of earlier calls, perhaps of another tenant, grow until a call finds no memory.
+		WithEnv("GOMEMLIMIT", strconv.FormatInt((in.memory.limit-in.module.minMemory)*2/3, 10))
 	raw, err := in.module.runtime.InstantiateModule(ctx, in.module.compiled, cfg)
 	if err != nil {
 		return err
