@@ -68,12 +68,9 @@ type FeedMessage struct {
 	Source, Number uint64
 	// Sent, if not nil, is called when the message is sent, under the rules of FeedReader.Done. Until then it may wait for on_deliver.
 	Sent func(now time.Time)
-	// Deadline, unless it is zero, is the time from which the message is not sent any more, but returned as FeedUnsent.
+	// Deadline, unless it is zero, ends the wait for on_deliver. A message for which the hook is still failing then is skipped, so that it cannot
+	// hold the subscriber for good. Those behind it are returned as FeedUnsent.
 	Deadline time.Time
-}
-
-func (m *FeedMessage) overdue(now time.Time) bool {
-	return !m.Deadline.IsZero() && !now.Before(m.Deadline)
 }
 
 // FeedResult is what became of a message of a feed.

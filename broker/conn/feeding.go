@@ -67,6 +67,7 @@ type feeding struct {
 
 // fedOffer is a message with the verdict of on_deliver.
 type fedOffer struct {
+	overdue bool // on_deliver was not asked, see FeedMessage.Deadline
 	message FeedMessage
 	verdict session.Verdict
 }
@@ -393,7 +394,7 @@ func (c *Conn) sendFed(now time.Time, l *feedings, f *feeding) (sent int) {
 		if len(f.waiting) == 0 {
 			f.waiting = nil
 		}
-		if o.message.overdue(now) {
+		if o.overdue {
 			l.finish(f, o.message, FeedResult{Outcome: FeedUnsent})
 			continue
 		}
@@ -469,18 +470,33 @@ func (c *Conn) pullFeed(f *feeding, r FeedReader) {
 			}
 			return
 		}
-		offers := c.decideFed(f.ctx, page, qos)
-		cl := c.lock()
-		f.waiting, f.moved = offers, true
-		if f.ctx.Err() != nil || f.outdated {
-			for _, o := range offers {
-				r.Done(o.message, FeedResult{Outcome: FeedUnsent})
-			}
-			f.waiting = nil
+		size := len(page)
+		if size > 0 && !page[0].Deadline.IsZero() && c.listener.Chain().HasOnDeliver() {
+			size = 1 // so that a slow call does not keep the messages before it
 		}
-		c.unlock(cl)
-		c.send(time.Now())
+		c.offerFed(f, r, c.decideFed(f.ctx, page[:size], qos))
+		for i := size; i < len(page); i++ {
+			c.offerFed(f, r, c.decideFed(f.ctx, page[i:i+1], qos))
+		}
 	}
+}
+
+// offerFed sends messages of a reader as far as the client has room, or returns them if the subscription has ended.
+func (c *Conn) offerFed(f *feeding, r FeedReader, offers []fedOffer) {
+	cl := c.lock()
+	switch {
+	case f.ctx.Err() != nil || f.outdated:
+		for _, o := range offers {
+			r.Done(o.message, FeedResult{Outcome: FeedUnsent})
+		}
+	case f.waiting == nil:
+		f.waiting = offers
+	default:
+		f.waiting = append(f.waiting, offers...)
+	}
+	f.moved = true
+	c.unlock(cl)
+	c.send(time.Now())
 }
 
 // awaitFeedRoom waits until the client can take more messages of a subscription. It returns 0 if that has ended, or its reader
@@ -510,17 +526,21 @@ func (c *Conn) decideFed(ctx context.Context, page []FeedMessage, qos mqtt.QoS) 
 	offers, chain, bytes := make([]fedOffer, len(page)), c.listener.Chain(), 0
 	for i, m := range page {
 		offers[i].message, bytes = m, bytes+m.Message.Size()
-		if !chain.HasOnDeliver() || !chain.DecidesDelivery(m.Message.Topic) || ctx.Err() != nil || m.overdue(time.Now()) {
+		if !chain.HasOnDeliver() || !chain.DecidesDelivery(m.Message.Topic) || ctx.Err() != nil {
 			continue
 		}
 		retry, cancel := ctx, func() {}
-		if !m.Deadline.IsZero() { // or one message for which the hook always fails would hold the subscriber for good
+		if !m.Deadline.IsZero() {
+			if !time.Now().Before(m.Deadline) {
+				offers[i].overdue = true
+				continue
+			}
 			retry, cancel = context.WithDeadline(ctx, m.Deadline)
 		}
 		v, as := c.srv.MayDeliver(context.Background(), chain,
 			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic), Retry: retry})
 		offers[i].verdict = (session.Verdict{Drop: v.Decision == hook.Deny, Message: as})
-		if v.Decision == hook.Deny && retry.Err() == nil && !c.info.Ended() {
+		if v.Decision == hook.Deny && ctx.Err() == nil && !c.info.Ended() {
 			c.recordDeliveryDrop(m.Message.Topic, v)
 		}
 		cancel()

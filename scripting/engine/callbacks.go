@@ -136,6 +136,8 @@ func (c *callbacks) run(previous <-chan struct{}) {
 	defer c.end()
 	var tenants sync.WaitGroup
 	defer tenants.Wait()
+	running, stop := context.WithCancel(context.Background())
+	defer stop()
 	<-previous
 	select {
 	case <-c.version.engine.deps.Resources.Ready:
@@ -154,7 +156,7 @@ func (c *callbacks) run(previous <-chan struct{}) {
 		if t != nil {
 			wait := time.Until(due)
 			if wait <= 0 {
-				c.dispatch(t, &tenants)
+				c.dispatch(running, t, &tenants)
 				continue
 			}
 			sleep.Reset(wait)
@@ -168,7 +170,7 @@ func (c *callbacks) run(previous <-chan struct{}) {
 }
 
 // dispatch calls a timer that is due. If that may have to wait, it gets a goroutine in calls, and delays only the timers of its tenant.
-func (c *callbacks) dispatch(t *resources.Timer, calls *sync.WaitGroup) {
+func (c *callbacks) dispatch(running context.Context, t *resources.Timer, calls *sync.WaitGroup) {
 	v, tenant := c.version, t.TenantName()
 	if !v.onWorkers.Load() && v.engine.mayCall(v, tenant) {
 		c.fire(t)
@@ -177,7 +179,7 @@ func (c *callbacks) dispatch(t *resources.Timer, calls *sync.WaitGroup) {
 	resume := c.resources.Suspend(tenant)
 	calls.Go(func() {
 		defer resume()
-		if release, ok := v.engine.awaitCall(c.script, v, tenant, c.halted); ok {
+		if release, ok := v.engine.awaitCall(running, c.script, v, tenant); ok {
 			defer release()
 			c.fire(t)
 		}

@@ -113,15 +113,18 @@ type observers struct {
 	// ctx is the context of all calls of observing hooks. interrupt cancels it.
 	ctx       context.Context
 	interrupt context.CancelFunc
+	// open ends when close begins.
+	open       context.Context
+	beginClose context.CancelFunc
 
-	mu      sync.RWMutex // held while a goroutine is started; guards closed
-	closed  bool
-	closing chan struct{} // closed when closed is set
-	done    sync.WaitGroup
+	mu     sync.RWMutex // held while a goroutine is started; guards closed
+	closed bool
+	done   sync.WaitGroup
 }
 
 func (o *observers) init(e *Engine) {
-	o.engine, o.seed, o.closing = e, maphash.MakeSeed(), make(chan struct{})
+	o.engine, o.seed = e, maphash.MakeSeed()
+	o.open, o.beginClose = context.WithCancel(context.Background())
 	o.ctx, o.interrupt = context.WithCancel(context.Background())
 }
 
@@ -129,9 +132,7 @@ func (o *observers) init(e *Engine) {
 // the scripts. It takes at most 2 * drainTimeout.
 func (o *observers) close(scripts []*Script) {
 	o.mu.Lock()
-	if !o.closed {
-		close(o.closing)
-	}
+	o.beginClose()
 	o.closed = true
 	o.mu.Unlock()
 	done := make(chan struct{})
@@ -171,20 +172,20 @@ func (e *core) mayCall(v *version, tenant string) bool {
 
 // awaitCall waits until mayCall, and then for the turn of a tenant, "" = none. The background calls of all tenants together get half of the
 // states, or the workers of two, so that they neither keep those from deciding hooks nor time out behind each other. It returns false if
-// stop ends the wait for mayCall. Otherwise the caller must call release.
-func (e *core) awaitCall(s *Script, v *version, tenant string, stop <-chan struct{}) (release func(), ok bool) {
+// stop ends first. Otherwise the caller must call release.
+func (e *core) awaitCall(stop context.Context, s *Script, v *version, tenant string) (release func(), ok bool) {
 	if tenant == "" || v == nil {
 		return func() {}, true
 	}
 	for !e.mayCall(v, tenant) {
 		select {
 		case <-time.After(2 * time.Millisecond):
-		case <-stop:
+		case <-stop.Done():
 			return nil, false
 		}
 	}
-	release, _ = s.notifications.calls.Take(context.Background(), "", max(2*queues, len(v.pool.free)/2)) // only the context could fail
-	return release, true
+	release, err := s.notifications.calls.Take(stop, "", max(2*queues, len(v.pool.free)/2))
+	return release, err == nil
 }
 
 // inBackground runs f in a goroutine of its own. It creates missing Lua states, which would take too long
@@ -215,7 +216,7 @@ func (o *observers) enqueue(s *Script, key mqtt.SessionKey, fill func(*schema.Va
 	queue := queueKey{fair.Tenant(memory), maphash.Comparable(o.seed, key) % queues}
 	if memory == nil || memory.Reserve(schema.NotificationBytes(fill)) == nil {
 		idle, ok = s.notifications.put(queue, notification{func() {
-			if release, ok := o.engine.awaitCall(s, s.current.Load(), queue.tenant, o.closing); ok { // a stop does not wait for commits
+			if release, ok := o.engine.awaitCall(o.open, s, s.current.Load(), queue.tenant); ok { // a stop does not wait for commits
 				defer release()
 			}
 			f()

@@ -233,6 +233,7 @@ func (in *Instance) Reset() bool {
 // restart returns the instance to the state after its start, and drops its timers. It returns false if that is impossible.
 func (in *Instance) restart() bool {
 	in.tenants.dropCheckpoint()
+	in.tenants.caller, in.tenants.mixed = nil, false
 	in.port.Reset()
 	return in.restore(in.module.initial.Load())
 }

@@ -41,7 +41,7 @@ func (p *plugin) AuthOnRegister(ctx context.Context, r *hook.Register) (v hook.V
 	if len(d.servers) == 0 {
 		return hook.Verdict{Reason: "ldap.url is not set"}, nil
 	}
-	release, err := d.awaitTurn(ctx, r.Client)
+	release, err := d.awaitTurn(ctx, r)
 	if err == nil {
 		defer release()
 		ctx = context.WithoutCancel(ctx) // a client that leaves must not look like a server that fails

@@ -212,16 +212,19 @@ func policyRefusal(result *ldaplib.SimpleBindResult) string {
 	return ""
 }
 
-// awaitTurn limits the logins of a mountpoint other than the default one to three quarters of the connections. It returns
+// awaitTurn keeps the logins of a mountpoint other than the default one from queueing for connections ahead of all others. It returns
 // errBusy after ldap.timeout, or when the connection ends. Otherwise the caller must call release.
-func (d *directory) awaitTurn(ctx context.Context, c *hook.Client) (release func(), err error) {
-	mountpoint := c.Key.Mountpoint
+func (d *directory) awaitTurn(ctx context.Context, r *hook.Register) (release func(), err error) {
+	mountpoint, logins := r.Client.Key.Mountpoint, 2*d.config.MaxConnections // for searches and binds
+	if r.Tenant { // binds take most of the time
+		logins = max(1, 3*d.config.MaxConnections/4)
+	}
 	if mountpoint == "" {
 		return func() {}, nil
 	}
-	ctx, cancel := context.WithTimeout(c.WaitContext(ctx), d.config.Timeout)
+	ctx, cancel := context.WithTimeout(r.Client.WaitContext(ctx), d.config.Timeout)
 	defer cancel()
-	if release, err = d.turns.Take(ctx, mountpoint, max(1, 3*d.config.MaxConnections/4)); err != nil {
+	if release, err = d.turns.Take(ctx, mountpoint, logins); err != nil {
 		return nil, errBusy
 	}
 	return release, nil

@@ -88,7 +88,7 @@ func TestLogin_TenantsTakeTurns(t *testing.T) {
 			waiting.Add(1)
 			logins.Go(func() {
 				defer waiting.Add(-1)
-				p.AuthOnRegister(ctx, &hook.Register{Client: &hook.Client{Key: mqtt.SessionKey{Mountpoint: mountpoint}, Username: "ann"}, Password: []byte("x")})
+				p.AuthOnRegister(ctx, &hook.Register{Client: &hook.Client{Key: mqtt.SessionKey{Mountpoint: mountpoint}, Username: "ann"}, Password: []byte("x"), Tenant: true})
 			})
 			synctest.Wait()
 		}

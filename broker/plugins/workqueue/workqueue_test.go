@@ -233,31 +233,42 @@ func TestAStuckJobKeepsNoOtherInTheStore(t *testing.T) {
 	})
 }
 
-// slowHook is an on_deliver hook that waits until it is closed.
-type slowHook chan struct{}
+// failingHook is an on_deliver hook that fails for the payload "bad" until its retries end, and takes 10 seconds for others.
+type failingHook struct{}
 
-func (h slowHook) OnDeliver(context.Context, *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
-	<-h
+func (failingHook) OnDeliver(_ context.Context, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
+	if string(d.Message.Payload) == "bad" {
+		<-d.Retry.Done()
+		return hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage}, nil
+	}
+	timetest.Sleep(10 * time.Second)
 	return hook.Verdict{}, nil
 }
 
-func TestAckTimeoutRunsFromTheDelivery(t *testing.T) {
-	for _, outage := range []time.Duration{50 * time.Second, time.Hour} {
-		synctest.Test(t, func(t *testing.T) {
-			h := make(slowHook)
-			r := start(t, brokertest.Options{Plugins: []broker.Plugin{brokertest.Hooks("slow", h)},
-				Set: []string{"plugins.slow=on", "queue.q.ack_timeout=60", "queue.q.max_attempts=1"}})
-			r.publish("job")
-			w := r.worker(named("w"), 1)
-			<-time.After(outage)
-			close(h)
-			job := brokertest.Next[*packet.Publish](w)
-			r.receive(w, "") // no second copy
-			<-time.After(50 * time.Second)
+// The wait for on_deliver is no attempt of the jobs that are behind a failing one, and ack_timeout runs from the delivery.
+func TestJobsSurviveAFailingOnDeliver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, brokertest.Options{Plugins: []broker.Plugin{brokertest.Hooks("failing", failingHook{})},
+			Set: []string{"plugins.failing=on", "queue.q.ack_timeout=25", "queue.q.max_attempts=1"}})
+		r.publish("1 bad 2 3 4 5")
+		w, got := r.worker(named("w"), 1), map[string]bool{}
+		for began := time.Now(); len(got) < 5 && time.Since(began) < time.Hour; {
+			p, _ := w.Receive() // it may time out
+			job, ok := p.(*packet.Publish)
+			if !ok {
+				<-time.After(time.Second)
+				continue
+			}
+			if got[string(job.Payload)] = true; len(got) == 1 {
+				<-time.After(20 * time.Second)
+			}
 			ack(w, 0, job)
-			r.counts(counts{Subscribers: 1, Completed: 1})
-		})
-	}
+		}
+		<-time.After(10 * time.Minute)
+		if stats := r.plugin.host.Nodes()[0].Spool("queue.q").Stats(); got["bad"] || stats.Rejected != 1 {
+			t.Errorf("got %v, and %d dead letters", got, stats.Rejected)
+		}
+	})
 }
 
 func TestSubscribeErrors(t *testing.T) {

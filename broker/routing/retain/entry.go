@@ -89,6 +89,14 @@ func (e *entry) topic() string { return unsafe.String(e.name, e.nameLen) }
 
 func (e *entry) payload() []byte { return unsafe.Slice(e.data, e.dataLen) }
 
+// paidBy returns the mountpoint that is charged with an entry in some mountpoint, as by ledger.PayerOf.
+func (e *entry) paidBy(mountpoint string) string {
+	if p := e.origin.properties; p != nil && p.mountpoint != "" {
+		return p.mountpoint
+	}
+	return mountpoint
+}
+
 // message restores the message in m.
 func (e *entry) message(mountpoint string, m *mqtt.Message) {
 	f := e.origin

@@ -56,7 +56,9 @@ func (s *Store) Usage(mountpoint string) (messages int, bytes int64) {
 
 // growthLocked returns the bytes that m needs beyond the message that it replaces.
 func (s *Store) growthLocked(sp *space, m *mqtt.Message) int64 {
-	if e := sp.byTopic[m.Topic]; e != nil {
+	from := m.Publisher.Mountpoint
+	moved := from != "" && from != m.Mountpoint // its tenant gains nothing by replacing the message of another
+	if e := sp.byTopic[m.Topic]; e != nil && (!moved || e.paidBy(m.Mountpoint) == from) {
 		return sizeOf(m) - max(e.bytes(), overhead+int64(len(m.Topic))+smallPayload) +
 			originCharge(m.Mountpoint, m.Publisher.ClientID) - originCharge(m.Mountpoint, e.origin.client)
 	}

@@ -142,6 +142,13 @@ func TestRoom_MovedMessagesCountForTheirTenant(t *testing.T) {
 	if n := s.pool.UsedIn("acme"); n < 50_000 || n > 100_000 || n != s.pool.Used() {
 		t.Errorf("%d of %d bytes are charged to the tenant", n, s.pool.Used())
 	}
+	for i := 50; i < 100; i++ {
+		s.Publish(&mqtt.Message{Topic: fmt.Sprint(i), Payload: make([]byte, 1000)}, func() {}, false)
+		publish(i, 1000)
+	}
+	if n := s.pool.UsedIn("acme"); n > 100_000 {
+		t.Errorf("the tenant has %d bytes after it has replaced the messages of others", n)
+	}
 	for i := range 100 {
 		publish(i, 0)
 	}

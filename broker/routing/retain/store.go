@@ -260,11 +260,7 @@ func (s *Store) putLocked(sp *space, m *mqtt.Message, before *origin) (old Snaps
 // add counts an entry (by = 1) or removes it from the counts (by = -1).
 func (s *Store) add(sp *space, e *entry, by int) {
 	bytes := e.bytes() + headroom(sp.mountpoint, int(e.dataLen)) + originCharge(sp.mountpoint, e.origin.client)
-	mountpoint := sp.mountpoint
-	if p := e.origin.properties; p != nil && p.mountpoint != "" { // as ledger.PayerOf
-		mountpoint = p.mountpoint
-	}
-	s.pool.Charge(ledger.Payer(mountpoint, e.origin.owner), bytes*int64(by))
+	s.pool.Charge(ledger.Payer(e.paidBy(sp.mountpoint), e.origin.owner), bytes*int64(by))
 	if e.expires() {
 		sp.expiring += by
 	}
