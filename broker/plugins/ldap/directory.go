@@ -216,7 +216,7 @@ func policyRefusal(result *ldaplib.SimpleBindResult) string {
 // errBusy after ldap.timeout, or when the connection ends. Otherwise the caller must call release.
 func (d *directory) awaitTurn(ctx context.Context, r *hook.Register) (release func(), err error) {
 	mountpoint, logins := r.Client.Key.Mountpoint, 2*d.config.MaxConnections // for searches and binds
-	if r.Tenant { // binds take most of the time
+	if r.Tenant {                                                            // binds take most of the time
 		logins = max(1, 3*d.config.MaxConnections/4)
 	}
 	if mountpoint == "" {
