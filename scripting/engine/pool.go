@@ -103,6 +103,24 @@ func (p *pool) grab() *instance {
 	return nil
 }
 
+// grabFor is grab for a tenant, "" = none. A timer waits for the state that has started it, so a tenant gets no state with the timers
+// of others. It prefers one with its own, which leaves the rest free of them.
+func (p *pool) grabFor(tenant string) *instance {
+	if tenant == "" || p.keep || p.neverBlocks {
+		return p.grab()
+	}
+	for _, wantOwn := range []bool{true, false} {
+		for i := range p.free {
+			if in := p.free[i].Load(); in != nil {
+				if own, others := in.Port().HasTimers(tenant); own == wantOwn && !others && p.free[i].CompareAndSwap(in, nil) {
+					return in
+				}
+			}
+		}
+	}
+	return nil
+}
+
 // ready returns a free state, or nil if there is none or the pool is retired. It prefers the state that this processor
 // has used last, which is in its cache.
 func (p *pool) ready() *instance {
@@ -120,12 +138,12 @@ func (p *pool) ready() *instance {
 }
 
 // take returns a free state, a new one, or the first that is returned within the given time. tenant is "" for other
-// callers. A tenant that has no room for a new state waits.
+// callers. A tenant that has no room for a new state takes any, or waits.
 func (p *pool) take(tenant string, timeout time.Duration) (*instance, error) {
 	if p.retired.Load() {
 		return nil, errRetired
 	}
-	if in := p.grab(); in != nil {
+	if in := p.grabFor(tenant); in != nil {
 		return in, nil
 	}
 	// With keep all states were created in advance, but a discarded one may be missing.

@@ -99,9 +99,42 @@ func TestBackground_BlockedTenantDelaysNoOther(t *testing.T) {
 	r.logged(r.notifyMany("beta")...)
 }
 
+func TestPool_TenantsKeepOutOfStatesWithTimersOfOthers(t *testing.T) {
+	host := resources.NewHost(nil, nil)
+	set := host.NewSet("s", func() int { return 100 }, func(int) {})
+	p := newPool(3, 10, func() (*instance, error) {
+		port := set.NewPort()
+		port.Loaded()
+		return &instance{runner: portOnly{port: port}}, nil
+	})
+	call := func(tenant string) *instance {
+		in, err := p.take(tenant, time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		in.Port().Caller = resources.Caller{Mountpoint: tenant, Tenant: true}
+		if id, err := in.Port().Start(resources.Schedule{Delay: time.Hour}, nil, 0); id == 0 {
+			t.Fatal("no timer: ", err)
+		}
+		p.put(in)
+		return in
+	}
+	if err := p.prefill(2); err != nil {
+		t.Fatal(err)
+	}
+	a, b := call("acme"), call("beta")
+	if a == b || call("beta") != b || call("acme") != a {
+		t.Error("the timers of two tenants share a state")
+	}
+	if c := call("gamma"); c == a || c == b {
+		t.Error("a third tenant gets no new state")
+	}
+	call("delta") // at the limit, any state will do
+}
+
 func TestPool_ClaimsDoNotStarveCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(1, 10, func() (*instance, error) { return &instance{runner: portOnly{port: new(resources.Port)}}, nil })
+		p := newPool(1, 10, newPortOnly)
 		first, _ := p.take("", time.Second)
 		for range 2 {
 			go func() {
@@ -130,6 +163,10 @@ type portOnly struct {
 	port *resources.Port
 }
 
+func newPortOnly() (*instance, error) {
+	return &instance{runner: portOnly{port: new(resources.Port)}}, nil
+}
+
 func (s portOnly) Port() *resources.Port { return s.port }
 
 // Hooks and timers that may publish wait for the commits of their own tenant, and only for those.
@@ -153,7 +190,7 @@ func TestBackground_WaitsForTheCommitsOfItsTenant(t *testing.T) {
 
 func TestPool_TenantDoesNotFillTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(1, 10, func() (*instance, error) { return new(instance), nil })
+		p := newPool(1, 10, newPortOnly)
 		use := func(tenant string) error {
 			in, err := p.takeInTurn(t.Context(), tenant, 5*time.Second)
 			if err == nil {
@@ -175,7 +212,7 @@ func TestPool_TenantDoesNotFillTheQueue(t *testing.T) {
 
 func TestPool_TenantLeavesAState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(4, 10, func() (*instance, error) { return new(instance), nil })
+		p := newPool(4, 10, newPortOnly)
 		for i, tenant := range []string{"acme", "acme", "acme", "acme", "beta"} {
 			if _, _, err := p.takeShare(t.Context(), tenant, time.Second); (err != nil) != (i == 3) {
 				t.Errorf("call %d: %v", i, err)
@@ -359,7 +396,7 @@ func TestPool_NewStatesAreCharged(t *testing.T) {
 
 func TestPool_TenantWithoutRoomLeavesAState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(64, 10, func() (*instance, error) { return new(instance), nil })
+		p := newPool(64, 10, newPortOnly)
 		_, p.memory = tenantPool(1)
 		p.stateBytes, p.uncharged = 100, 4
 		_ = p.prefill(4)

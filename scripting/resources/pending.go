@@ -37,6 +37,17 @@ func (p *Port) Revision() (revision int64, shared bool) {
 	return p.revision, len(p.timers) > p.ofTenants[p.Caller.Mountpoint].timers
 }
 
+// HasTimers reports whether calls in this state have started pending timers for a tenant, and for anybody else. Any goroutine may call it.
+func (p *Port) HasTimers(tenant string) (own, others bool) {
+	if !p.hasTimers.Load() {
+		return false, false
+	}
+	p.set.mu.Lock()
+	defer p.set.mu.Unlock()
+	n := p.ofTenants[tenant].timers
+	return n > 0, len(p.timers) > n
+}
+
 // Retained returns the bytes that the pending timers of the caller's tenant keep alive in this state.
 func (p *Port) Retained() int64 {
 	p.set.mu.Lock()
@@ -93,6 +104,7 @@ func (p *Port) drop(selected func(*Timer) bool) {
 func (p *Port) addLocked(t *Timer) {
 	p.revision++
 	t.revision, p.timers[t] = p.revision, struct{}{}
+	p.hasTimers.Store(true)
 	if t.Tenant {
 		u := p.ofTenants[t.Mountpoint]
 		p.ofTenants[t.Mountpoint] = usage{u.timers + 1, u.retained + t.Retained}
@@ -102,6 +114,7 @@ func (p *Port) addLocked(t *Timer) {
 func (p *Port) deleteLocked(t *Timer) {
 	p.revision++
 	delete(p.timers, t)
+	p.hasTimers.Store(len(p.timers) > 0)
 	if t.Tenant {
 		u := p.ofTenants[t.Mountpoint]
 		p.ofTenants[t.Mountpoint] = usage{u.timers - 1, u.retained - t.Retained}

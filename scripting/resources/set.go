@@ -200,6 +200,7 @@ type Port struct {
 	loading   bool
 	callbacks []any // of the timers that the top level has started
 	closed    atomic.Bool
+	hasTimers atomic.Bool // timers is not empty
 
 	// Guarded by Set.mu.
 	timers    map[*Timer]struct{} // pending ones that calls in this state have started
