@@ -66,6 +66,9 @@ func (s *Spool) chargeLocked() {
 }
 
 func (s *Spool) addLocked(owner mqtt.Principal, bytes int64) {
+	if from, home := owner.Identity().Mountpoint, s.mountpoint.Load(); from != "" && (home == nil || *home != from) {
+		s.set.ledger.CountOnDiskElsewhere(from, s.pool)
+	}
 	s.pool.Charge(owner, bytes)
 	if !owner.IsZero() && !slices.Contains(s.shares.large, owner) && !s.isSmall(owner) {
 		s.shares.large = append(slices.DeleteFunc(s.shares.large, s.isSmall), owner)

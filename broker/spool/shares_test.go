@@ -113,6 +113,28 @@ func TestFair_DropOldestTakesFromTheLargestUser(t *testing.T) {
 	})
 }
 
+func TestDisk_MovedMessagesCountEverywhere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		room := int64(1_000_000)
+		l := &ledger.Ledger{IsTenant: func(mountpoint string) bool { return mountpoint == "acme" }, DiskRoom: func(bool) int64 { return room }}
+		set := must(Open(newDisk(), l, "node", func() {}))
+		defer set.Close()
+		for _, place := range []string{"", "archive", "acme"} {
+			to, m := must(set.ConfigureLog(&LogConfig{Name: "in-" + place, Mountpoint: place})), messageOf("u")
+			m.Mountpoint, m.Publisher.Mountpoint = place, "acme"
+			for ; room > 0 && to.Refuses(m) == nil; room -= 1000 {
+				var b store.Batch
+				to.Record(time.Now(), packet.Single(m), false, &b)
+				check(set.commit(&b))
+				synctest.Wait()
+			}
+		}
+		if room < 150_000 {
+			t.Errorf("one user has left %d bytes", room)
+		}
+	})
+}
+
 func TestDisk_OneShareForAllSpoolsOfATenant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		room := int64(1_000_000)

@@ -19,6 +19,7 @@ type diskPools struct {
 	mu           sync.RWMutex // before Pool.mu
 	mixed        []*Pool
 	byMountpoint map[string][]*Pool
+	elsewhere    map[string][]*Pool // see CountOnDiskElsewhere
 }
 
 // CountOnDisk makes CheckDisk count a pool that all mountpoints use. Call it once for a pool.
@@ -46,12 +47,29 @@ func (l *Ledger) CountOnDiskFor(mountpoint string, p *Pool) {
 	d.byMountpoint[mountpoint] = append(d.byMountpoint[mountpoint], p)
 }
 
-// ForgetOnDisk undoes CountOnDiskFor.
+// CountOnDiskElsewhere makes CheckDisk count what a mountpoint is charged in the pool of another one, see PayerOf. It may be
+// called repeatedly.
+func (l *Ledger) CountOnDiskElsewhere(mountpoint string, p *Pool) {
+	d := &l.disk
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.elsewhere == nil {
+		d.elsewhere = map[string][]*Pool{}
+	}
+	if !slices.Contains(d.elsewhere[mountpoint], p) {
+		d.elsewhere[mountpoint] = append(d.elsewhere[mountpoint], p)
+	}
+}
+
+// ForgetOnDisk undoes CountOnDiskFor and CountOnDiskElsewhere.
 func (l *Ledger) ForgetOnDisk(mountpoint string, p *Pool) {
 	l.disk.mu.Lock()
 	defer l.disk.mu.Unlock()
 	if list := l.disk.byMountpoint[mountpoint]; list != nil {
 		l.disk.byMountpoint[mountpoint] = slices.DeleteFunc(list, func(x *Pool) bool { return x == p })
+	}
+	for name, list := range l.disk.elsewhere {
+		l.disk.elsewhere[name] = slices.DeleteFunc(list, func(x *Pool) bool { return x == p })
 	}
 }
 
@@ -65,7 +83,6 @@ func (l *Ledger) CheckDisk(mountpoint string, who mqtt.Principal, n int64) error
 	if n <= 0 || !l.DiskIsShort() {
 		return nil
 	}
-	place := mountpoint
 	if own := who.Identity().Mountpoint; own != "" { // see PayerOf
 		mountpoint = own
 	}
@@ -83,8 +100,8 @@ func (l *Ledger) CheckDisk(mountpoint string, who mqtt.Principal, n int64) error
 	for _, p := range l.disk.byMountpoint[mountpoint] {
 		all, own = all+p.Used(), own+p.UsedBy(who)
 	}
-	if place != mountpoint {
-		for _, p := range l.disk.byMountpoint[place] {
+	for _, p := range l.disk.elsewhere[mountpoint] {
+		if !slices.Contains(l.disk.byMountpoint[mountpoint], p) {
 			all, own = all+p.UsedIn(mountpoint), own+p.UsedBy(who)
 		}
 	}

@@ -19,11 +19,14 @@ func Payer(mountpoint string, p mqtt.Principal) mqtt.Principal {
 	return id.Principal()
 }
 
-// PayerOf is Payer for a message that is stored for its owner. If a hook has moved it out of a mountpoint other than the default one, it
-// still counts there: otherwise it would escape the limits of a tenant.
+// PayerOf is Payer for a message that is stored for its owner, in the mountpoint that PaidBy returns.
 func PayerOf(m *mqtt.Message) mqtt.Principal {
-	return Payer(cmp.Or(m.Publisher.Mountpoint, m.Mountpoint), m.Owner)
+	return Payer(PaidBy(m.Mountpoint, m.Publisher.Mountpoint), m.Owner)
 }
+
+// PaidBy returns the mountpoint that is charged with a message, given its own and its publisher's. If a hook has moved it out of a
+// mountpoint other than the default one, it still counts there: otherwise it would escape the limits of a tenant.
+func PaidBy(mountpoint, publisher string) string { return cmp.Or(publisher, mountpoint) }
 
 // Mountpoint returns the principal that stands for all clients of a mountpoint. That of the default one is zero.
 func Mountpoint(name string) mqtt.Principal { return mqtt.Identity{Mountpoint: name}.Principal() }

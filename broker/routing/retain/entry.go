@@ -5,6 +5,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
@@ -89,10 +90,10 @@ func (e *entry) topic() string { return unsafe.String(e.name, e.nameLen) }
 
 func (e *entry) payload() []byte { return unsafe.Slice(e.data, e.dataLen) }
 
-// paidBy returns the mountpoint that is charged with an entry in some mountpoint, as by ledger.PayerOf.
+// paidBy returns the mountpoint that is charged with an entry in some mountpoint.
 func (e *entry) paidBy(mountpoint string) string {
-	if p := e.origin.properties; p != nil && p.mountpoint != "" {
-		return p.mountpoint
+	if p := e.origin.properties; p != nil {
+		return ledger.PaidBy(mountpoint, p.mountpoint)
 	}
 	return mountpoint
 }

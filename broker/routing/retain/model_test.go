@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 )
@@ -109,7 +110,8 @@ func (p *pair) all() {
 		seen++
 		s := origins{seed: maphash.MakeSeed()}
 		e := entryOf(m, s.of(m, 1))
-		bytes += e.bytes() + headroom(m.Mountpoint, len(m.Payload)) + originCharge(m.Mountpoint, m.Publisher.ClientID)
+		from := ledger.PaidBy(m.Mountpoint, m.Publisher.Mountpoint)
+		bytes += e.bytes() + headroom(from, len(m.Payload)) + originCharge(from, m.Publisher.ClientID)
 		if m.Expired(epoch) {
 			expired++
 		}

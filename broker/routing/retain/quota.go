@@ -56,13 +56,13 @@ func (s *Store) Usage(mountpoint string) (messages int, bytes int64) {
 
 // growthLocked returns the bytes that m needs beyond the message that it replaces.
 func (s *Store) growthLocked(sp *space, m *mqtt.Message) int64 {
-	from := m.Publisher.Mountpoint
-	moved := from != "" && from != m.Mountpoint // its tenant gains nothing by replacing the message of another
-	if e := sp.byTopic[m.Topic]; e != nil && (!moved || e.paidBy(m.Mountpoint) == from) {
+	from := ledger.PaidBy(m.Mountpoint, m.Publisher.Mountpoint)
+	// The tenant of a moved message gains nothing by replacing the message of another.
+	if e := sp.byTopic[m.Topic]; e != nil && (from == m.Mountpoint || e.paidBy(m.Mountpoint) == from) {
 		return sizeOf(m) - max(e.bytes(), overhead+int64(len(m.Topic))+smallPayload) +
-			originCharge(m.Mountpoint, m.Publisher.ClientID) - originCharge(m.Mountpoint, e.origin.client)
+			originCharge(from, m.Publisher.ClientID) - originCharge(from, e.origin.client)
 	}
-	return sizeOf(m) + headroom(m.Mountpoint, len(m.Payload)) + originCharge(m.Mountpoint, m.Publisher.ClientID)
+	return sizeOf(m) + headroom(from, len(m.Payload)) + originCharge(from, m.Publisher.ClientID)
 }
 
 // usualClientID is the length in bytes up to which client identifiers are charged alike, so that one client can replace the message of another.
@@ -108,7 +108,7 @@ func (s *Store) refusesLocked(sp *space, m *mqtt.Message) error {
 			return err
 		}
 	}
-	if s.pool.Check(payer, sizeOf(m)+smallPayload+originCharge(m.Mountpoint, m.Publisher.ClientID)) == nil { // saves the lookup of the topic
+	if s.pool.Check(payer, sizeOf(m)+smallPayload+originCharge(payer.Identity().Mountpoint, m.Publisher.ClientID)) == nil { // saves the lookup of the topic
 		return nil
 	}
 	return s.pool.Check(payer, s.growthLocked(sp, m))

@@ -136,6 +136,13 @@ func TestRoom_MovedMessagesCountForTheirTenant(t *testing.T) {
 		owner := mqtt.Identity{Mountpoint: "acme", Source: mqtt.SourceBroker, Name: fmt.Sprint(i)}.Principal()
 		s.Publish(&mqtt.Message{Publisher: mqtt.SessionKey{Mountpoint: "acme"}, Topic: fmt.Sprint(i), Payload: make([]byte, size), Owner: owner}, func() {}, false)
 	}
+	publish(0, 1)
+	moved := s.pool.Used()
+	s.Publish(&mqtt.Message{Mountpoint: "beta", Publisher: mqtt.SessionKey{Mountpoint: "beta"}, Topic: "0", Payload: []byte{1}}, func() {}, false)
+	if stays := s.pool.UsedIn("beta"); moved < stays {
+		t.Errorf("a moved message counts with %d bytes, and another with %d", moved, stays)
+	}
+	s.Publish(&mqtt.Message{Mountpoint: "beta", Topic: "0"}, func() {}, false)
 	for i := range 100 {
 		publish(i, 10_000)
 	}

@@ -259,8 +259,9 @@ func (s *Store) putLocked(sp *space, m *mqtt.Message, before *origin) (old Snaps
 
 // add counts an entry (by = 1) or removes it from the counts (by = -1).
 func (s *Store) add(sp *space, e *entry, by int) {
-	bytes := e.bytes() + headroom(sp.mountpoint, int(e.dataLen)) + originCharge(sp.mountpoint, e.origin.client)
-	s.pool.Charge(ledger.Payer(e.paidBy(sp.mountpoint), e.origin.owner), bytes*int64(by))
+	from := e.paidBy(sp.mountpoint)
+	bytes := e.bytes() + headroom(from, int(e.dataLen)) + originCharge(from, e.origin.client)
+	s.pool.Charge(ledger.Payer(from, e.origin.owner), bytes*int64(by))
 	if e.expires() {
 		sp.expiring += by
 	}
