@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/scripting/engine"
@@ -99,6 +100,11 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		}
 	}
 	libraries.KV = kv
+	for _, d := range libraries.Databases {
+		if cursors, ok := d.(interface{ ChargeTo(fair.Pool) }); ok {
+			cursors.ChargeTo(host.TenantPool("script_cursors", 8))
+		}
+	}
 	if p.cache != nil {
 		p.cache.Resume()
 		libraries.Cache = p.cache

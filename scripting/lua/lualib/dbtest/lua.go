@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +20,8 @@ import (
 // Rig runs Lua code with the library of one database.
 type Rig struct {
 	Host *lualib.Host
+	// Tenant is the tenant for which the code runs; "" = none.
+	Tenant string
 
 	t *testing.T
 }
@@ -43,7 +46,7 @@ func (r *Rig) Run(limit time.Duration, chunk string) error {
 	s := sandbox.New(sandbox.Options{})
 	defer s.Close()
 	r.Host.Open(s, "chunk")
-	return s.Load(context.Background(), sandbox.Limits{Time: limit, Instructions: 10_000_000, Memory: 16 << 20}, p)
+	return s.Load(lualib.WithTenant(context.Background(), r.Tenant), sandbox.Limits{Time: limit, Instructions: 10_000_000, Memory: 16 << 20}, p)
 }
 
 // Passes checks that Lua code runs without an error.
@@ -59,6 +62,19 @@ func (r *Rig) Fails(chunk, want string) {
 	r.t.Helper()
 	if err := r.Run(20*time.Second, chunk); err == nil || !strings.Contains(err.Error(), want) {
 		r.t.Errorf("%s\ngot  %v\nwant %s", chunk, err, want)
+	}
+}
+
+// StopsReading checks that Lua code that asks for a reply of 100 MB or more fails before the driver has allocated that much. No other test may
+// run meanwhile.
+func (r *Rig) StopsReading(chunk string) {
+	r.t.Helper()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	r.Fails(chunk, "script.max_memory")
+	runtime.ReadMemStats(&after)
+	if n := after.TotalAlloc - before.TotalAlloc; n >= 100_000_000 {
+		r.t.Errorf("%s\nhas allocated %d bytes", chunk, n)
 	}
 }
 

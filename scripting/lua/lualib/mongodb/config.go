@@ -97,7 +97,7 @@ func open(o options) (client, error) {
 		w = writeconcern.W1()
 	}
 	c.SetReadPreference(pref).SetWriteConcern(w).SetMaxPoolSize(uint64(o.size)).SetAppName("lunemq").SetRetryWrites(false).
-		SetServerSelectionTimeout(selectTimeout).SetConnectTimeout(connectTimeout).SetDialer(new(lualib.Dialers))
+		SetServerSelectionTimeout(selectTimeout).SetConnectTimeout(connectTimeout).SetDialer(new(lualib.Dialers)).SetMonitor(replySizes)
 	m, err := mongo.Connect(c)
 	if err != nil {
 		return client{}, err

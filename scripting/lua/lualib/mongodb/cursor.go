@@ -4,13 +4,17 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	lua "github.com/yuin/gopher-lua"
 	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/event"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/quota"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
@@ -18,20 +22,70 @@ import (
 
 // Limits for cursors that scripts do not close.
 const (
-	maxCursors = 1000
-	cursorIdle = time.Minute
+	maxCursors    = 1000
+	cursorIdle    = time.Minute
+	sweepInterval = 5 * time.Second
 )
 
 // cursor is an open MongoDB cursor. Owned by the call that uses it.
 type cursor struct {
 	*mongo.Cursor
 	used   time.Time
-	pool   string // whose connections it uses
-	tenant string // that has opened it, "" = none
+	pool   string       // whose connections it uses
+	tenant string       // that has opened it, "" = none
+	memory *ledger.Hold // its present batch; nil outside a tenant
+}
+
+// maxBatch is the size in bytes of the largest batch of documents that a server sends. A client can limit only their number.
+const maxBatch = 16 << 20
+
+// ChargeTo makes the driver charge the batches of tenants' cursors to a pool. Call it before the first use.
+func (d *Database) ChargeTo(p fair.Pool) { d.fetches.Pool = p }
+
+type replySizeKey struct{}
+
+// replySizes tells fetch the size of a batch, which the driver's cursor does not.
+var replySizes = &event.CommandMonitor{Succeeded: func(ctx context.Context, e *event.CommandSucceededEvent) {
+	if size, ok := ctx.Value(replySizeKey{}).(*int64); ok {
+		*size = int64(len(e.Reply))
+	}
+}}
+
+// fetch calls f, which replaces the batch of a cursor. For a tenant it waits until there is room for the largest batch, or no other
+// fetch is in progress. It fails if the tenant has no room to keep the batch.
+func (d *Database) fetch(ctx context.Context, c *cursor, f func(context.Context) error) error {
+	leave, err := d.fetches.Enter(ctx, c.tenant, func() int64 { return maxBatch })
+	if err != nil {
+		return fmt.Errorf("waiting for the tenant's other cursors: %w", err)
+	}
+	var size int64
+	err = f(context.WithValue(ctx, replySizeKey{}, &size))
+	leave()
+	c.memory.Close()
+	if err == nil && c.memory.Reserve(size) != nil {
+		return fmt.Errorf("the tenant has no room for %d more bytes in open cursors (see ledger show pool=script_cursors); "+
+			"close them with mongodb.close, or set a smaller batchsize", size)
+	}
+	return err
+}
+
+// next advances a cursor, and reports whether it has a document.
+func (d *Database) next(ctx context.Context, c *cursor) (found bool, err error) {
+	advance := func(ctx context.Context) error {
+		found = c.Next(ctx)
+		return c.Err()
+	}
+	if c.RemainingBatchLength() > 0 || c.ID() == 0 {
+		err = advance(ctx)
+	} else {
+		err = d.fetch(ctx, c, advance)
+	}
+	return found, err
 }
 
 // end closes the cursor in the background.
 func (c *cursor) end() {
+	c.memory.Close() // at once, so that the script can open another
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
@@ -42,14 +96,14 @@ func (c *cursor) end() {
 // cursors has the idle cursors by random names. The zero value is ready
 // for use. Safe for concurrent use. No other lock is taken while mu is held.
 type cursors struct {
-	mu  sync.Mutex
-	all map[string]*cursor
+	mu      sync.Mutex
+	all     map[string]*cursor
+	sweeper *time.Timer // set while a call of sweep is pending
 }
 
 // add stores a cursor and returns its name.
 func (c *cursors) add(one *cursor) (string, error) {
 	one.used = time.Now()
-	c.sweep(one.used)
 	name := "cursor-" + rand.Text()
 	if !c.hasRoomFor(one.tenant) || !c.put(name, one) {
 		one.end()
@@ -84,6 +138,9 @@ func (c *cursors) put(name string, one *cursor) bool {
 		return false
 	}
 	c.all[name] = one
+	if c.sweeper == nil {
+		c.sweeper = time.AfterFunc(sweepInterval, func() { c.sweep(time.Now()) })
+	}
 	return true
 }
 
@@ -106,6 +163,13 @@ func (c *cursors) sweep(now time.Time) {
 			delete(c.all, name)
 			one.end()
 		}
+	}
+	switch {
+	case len(c.all) > 0:
+		c.sweeper.Reset(sweepInterval)
+	case c.sweeper != nil:
+		c.sweeper.Stop()
+		c.sweeper = nil
 	}
 }
 
@@ -133,7 +197,11 @@ func (d *Database) take(L *lua.LState, s *sandbox.State, what string, n int) int
 	defer release()
 	list := lualib.NewTable(L, s, 0, 0)
 	for i := 1; i <= max(n, 1); i++ {
-		if !c.Next(ctx) {
+		found, err := d.next(ctx, c)
+		if err != nil {
+			L.RaiseError("mongodb.%s: %s", what, err.Error())
+		}
+		if !found {
 			break
 		}
 		var doc bson.D
@@ -142,9 +210,6 @@ func (d *Database) take(L *lua.LState, s *sandbox.State, what string, n int) int
 			L.RaiseError("mongodb.%s: %s", what, err.Error())
 		}
 		s.Put(L, list, lua.LNumber(i), toLua(L, s, doc))
-	}
-	if err := c.Err(); err != nil {
-		L.RaiseError("mongodb.%s: %s", what, err.Error())
 	}
 	c.used, open = time.Now(), c.ID() != 0 || c.RemainingBatchLength() > 0
 	switch {

@@ -3,12 +3,13 @@ package mongodb
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/mongo"
 )
 
 func TestCursors_TenantLeavesRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // none expires
+	synctest.Test(t, func(t *testing.T) {
 		var all cursors
 		add := func(tenant string) error {
 			found, err := mongo.NewCursorFromDocuments(nil, nil, nil)
@@ -24,6 +25,10 @@ func TestCursors_TenantLeavesRoom(t *testing.T) {
 			if err := add(other); err != nil {
 				t.Errorf("%q: %v", other, err)
 			}
+		}
+		<-time.After(cursorIdle + 2*sweepInterval)
+		if !all.hasRoomFor("acme") {
+			t.Error("idle cursors stay open")
 		}
 	})
 }

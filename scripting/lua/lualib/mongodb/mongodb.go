@@ -11,6 +11,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	mongooptions "go.mongodb.org/mongo-driver/v2/mongo/options"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/scripting/lua/lualib"
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
@@ -20,6 +21,7 @@ type Database struct {
 	config  lualib.Settings[Server]
 	pools   lualib.Pools[options, client]
 	cursors cursors
+	fetches fair.Gate // see fetch
 }
 
 // New returns the driver.
@@ -225,9 +227,16 @@ func (d *Database) find(ctx context.Context, pool string, c *mongo.Collection, a
 	if o.batch > 0 {
 		with.SetBatchSize(o.batch)
 	}
-	found, err := c.Find(ctx, args[0], with)
-	if err != nil {
-		return nil, err
+	found := &cursor{pool: pool, tenant: lualib.Tenant(ctx), memory: d.fetches.Pool.Hold(lualib.Tenant(ctx))}
+	err = d.fetch(ctx, found, func(ctx context.Context) (err error) {
+		found.Cursor, err = c.Find(ctx, args[0], with)
+		return err
+	})
+	if err == nil {
+		return d.cursors.add(found)
 	}
-	return d.cursors.add(&cursor{Cursor: found, pool: pool, tenant: lualib.Tenant(ctx)})
+	if found.Cursor != nil {
+		found.end()
+	}
+	return nil, err
 }

@@ -5,6 +5,8 @@ package mongodb
 import (
 	"testing"
 
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/conf/value"
 	"github.com/lunemq/lunemq/scripting/lua/lualib/dbtest"
 )
@@ -53,6 +55,25 @@ func TestIntegrationMongoDB(t *testing.T) {
 	r.Fails(`mongodb.ensure_pool({pool_id = "wrong", password = "wrong"}) mongodb.find_one("wrong", "c", {})`, "Authentication failed")
 	r.Passes(`mongodb.ensure_pool({pool_id = "unsafe", w_mode = "unsafe"}) assert(mongodb.insert("unsafe", "u", {a = 1}).a == 1)`)
 	r.Survives(server, prefix+`assert(mongodb.find_one("p", "c", {name = "x"}).n == 1)`)
+}
+
+func TestIntegrationMongoDB_CursorsOfTenants(t *testing.T) {
+	t.Parallel()
+	server := dbtest.NewMongo(t)
+	d := New(&Config{Server: Server{Host: "127.0.0.1", Port: server.Port, Login: server.User, Password: value.NewSecret(server.Password), AuthSource: "admin", Database: "db",
+		PoolSize: 2, WMode: "safe", ReadPreference: "primary"}})
+	pool := (&ledger.Ledger{IsTenant: func(string) bool { return true }}).Pool(ledger.Budget{Limit: func() int64 { return 4_000_000 }})
+	d.ChargeTo(fair.All(pool))
+	r := dbtest.NewRig(t, "mongodb", d)
+	r.Tenant = "acme"
+	r.Passes(`mongodb.ensure_pool({pool_id = "p"}) for i = 1, 10 do mongodb.insert("p", "c", {text = ("x"):rep(100000)}) end`)
+	r.Passes(`assert(#mongodb.take(mongodb.find("p", "c", {}, {batchsize = 3}), 100) == 10)`)
+	r.Fails(`for i = 1, 5 do mongodb.find("p", "c", {}) end`, "no room")
+	if n := pool.UsedIn("acme"); n < 2_000_000 || n > 4_000_000 {
+		t.Errorf("its open cursors count with %d bytes", n)
+	}
+	r.Tenant = "beta"
+	r.Passes(`assert(#mongodb.take(mongodb.find("p", "c", {}, {batchsize = 1}), 100) == 10)`)
 }
 
 func TestIntegrationMongoDB_TLS(t *testing.T) {

@@ -98,7 +98,7 @@ func open(o options) (client, error) {
 	c := driver.NewConfig()
 	c.Net, c.Addr, c.User, c.Passwd, c.DBName = "tcp", net.JoinHostPort(o.host, strconv.Itoa(o.port)), o.user, o.password,
 		o.database
-	c.DialFunc, c.Logger = new(lualib.Dialer).DialContext, &driver.NopLogger{}
+	c.DialFunc, c.Logger = dial(new(lualib.Dialer)), &driver.NopLogger{}
 	if o.ssl {
 		t, err := o.tls.Config(o.host)
 		if err != nil {
@@ -106,11 +106,11 @@ func open(o options) (client, error) {
 		}
 		c.TLS = t
 	}
-	connector, err := driver.NewConnector(c)
+	plain, err := driver.NewConnector(c)
 	if err != nil {
 		return client{}, err
 	}
-	db := sql.OpenDB(connector)
+	db := sql.OpenDB(connector{plain})
 	db.SetMaxOpenConns(o.size)
 	db.SetMaxIdleConns(o.size)
 	db.SetConnMaxIdleTime(10 * time.Minute)
@@ -136,12 +136,14 @@ func (d *Database) execute(L *lua.LState, s *sandbox.State) int {
 		values = append(values, d.value(L, s, i))
 	}
 	s.Charge(L, 2*len(lua.LVAsString(L.Get(2))))
-	r, err := pool.QueryContext(ctx, lua.LVAsString(L.Get(2)), values...)
+	input := s.NewInput()
+	defer input.Close()
+	r, err := pool.QueryContext(lualib.WithInput(ctx, input), lua.LVAsString(L.Get(2)), values...)
 	if refused := (*driver.MySQLError)(nil); errors.As(err, &refused) && !slices.Contains(loginErrors, refused.Number) {
 		return lualib.Refused(L, s, err)
 	}
 	if err != nil {
-		L.RaiseError("%s.execute: %s", d.name, err.Error())
+		L.RaiseError("%s.execute: %s", d.name, input.Cause(err).Error())
 	}
 	defer r.Close()
 	columns, err := r.ColumnTypes()
@@ -157,10 +159,11 @@ func (d *Database) execute(L *lua.LState, s *sandbox.State) int {
 	}
 	rows := lualib.NewTable(L, s, 0, 0)
 	for n := 1; r.Next(); n++ {
+		input.Reset()
 		s.Spend(L, 10)
 		s.Put(L, rows, lua.LNumber(n), d.row(L, s, r, columns))
 	}
-	if err := r.Err(); err != nil {
+	if err := input.Cause(r.Err()); err != nil {
 		L.RaiseError("%s.execute: %s", d.name, err.Error())
 	}
 	L.Push(rows)

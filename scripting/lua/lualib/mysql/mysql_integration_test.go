@@ -39,6 +39,8 @@ func testLibraries(t *testing.T, server *dbtest.Server) {
 	r.Fails(prefix+`q("SELECT ?")`, "syntax")
 	r.Fails(prefix+`q("SELECT ?", 1, 2)`, "expected 1 arguments")
 	r.Fails(prefix+`q("WITH RECURSIVE s(n) AS (SELECT 1 UNION SELECT n + 1 FROM s WHERE n < 300) SELECT repeat('x', 1000) FROM s a, s b")`, "bytes")
+	r.StopsReading(prefix + `q("SELECT " .. ("repeat('x', 10000000), "):rep(10) .. "1")`)
+	r.StopsReading(prefix + `q("SELECT " .. ("repeat('x', 10000000), "):rep(10) .. "?", 1)`)
 	r.Host.Config.SQLErrors = "false"
 	r.Passes(prefix + `local done, why = q("SELECT nonsense") assert(done == false and why:find("nonsense"), why)`)
 	r.Fails(`mysql.execute("none", "SELECT 1")`, `unknown pool "none"`)

@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"math"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgxpool"
 	lua "github.com/yuin/gopher-lua"
 
@@ -102,7 +104,7 @@ func open(o options) (client, error) {
 	to := c.ConnConfig
 	to.Host, to.Port, to.User, to.Password, to.Database, to.Fallbacks = o.host, uint16(o.port), o.user, o.password,
 		o.database, nil
-	to.ConnectTimeout, to.DialFunc = connectTimeout, new(lualib.Dialer).DialContext
+	to.ConnectTimeout, to.DialFunc = connectTimeout, new(lualib.Dialer).DialMetered
 	if o.ssl {
 		if to.TLSConfig, err = o.tls.Config(o.host); err != nil {
 			return client{}, err
@@ -133,17 +135,24 @@ func (d *Database) execute(L *lua.LState, s *sandbox.State) int {
 		L.RaiseError("%s.execute: %s", d.name, err.Error())
 	}
 	defer conn.Release()
-	r := conn.Conn().PgConn().ExecParams(ctx, lua.LVAsString(L.Get(2)), values, nil, nil, nil)
+	input, pg := s.NewInput(), conn.Conn().PgConn()
+	defer input.Close()
+	lualib.Meter(lualib.WithInput(ctx, input), pg.Conn())
+	pg.Frontend().SetMaxBodyLen(int(min(input.Max(), math.MaxInt32))) // the driver allocates a row before it reads it
+	r := pg.ExecParams(ctx, lua.LVAsString(L.Get(2)), values, nil, nil, nil)
 	defer r.Close()
 	fields := r.FieldDescriptions()
 	rows := lualib.NewTable(L, s, 0, 0)
 	for n := 1; r.NextRow(); n++ {
+		input.Reset()
 		s.Spend(L, 10)
 		s.Put(L, rows, lua.LNumber(n), row(L, s, fields, r.Values()))
 	}
 	tag, err := r.Close()
-	refused := (*pgconn.PgError)(nil)
-	switch {
+	refused, tooLarge := (*pgconn.PgError)(nil), (*pgproto3.ExceededMaxBodyLenErr)(nil)
+	switch err = input.Cause(err); {
+	case errors.As(err, &tooLarge):
+		L.RaiseError("%s.execute: a row has more than %d bytes (script.max_memory)", d.name, input.Max())
 	case errors.As(err, &refused):
 		return lualib.Refused(L, s, err)
 	case err != nil:

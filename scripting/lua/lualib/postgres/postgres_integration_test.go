@@ -41,6 +41,7 @@ func TestIntegrationPostgres(t *testing.T) {
 	r.Fails(prefix+`q("SELECT $1::int", {})`, "bad argument #3 to postgres.execute")
 	r.Fails(prefix+`q("SELECT $1::text", "a\0b")`, "invalid byte sequence")
 	r.Fails(prefix+`q("SELECT repeat('x', 1000) FROM generate_series(1, 100000)")`, "bytes")
+	r.StopsReading(prefix + `q("SELECT repeat('x', 100000000)")`)
 	r.Host.Config.SQLErrors = "false"
 	r.Passes(prefix + `local done, why = q("SELECT nonsense") assert(done == false and why:find('column "nonsense" does not exist', 1, true), why)`)
 	r.Fails(`postgres.execute("none", "SELECT 1")`, `unknown pool "none"`)

@@ -85,9 +85,17 @@ func (d *Database) ensure(L *lua.LState, s *sandbox.State) int {
 func open(o options) (client, error) {
 	dialer := new(lualib.Dialer) // one for the pool, because it holds the back-off state
 	dial := func(ctx context.Context) (redis.Conn, error) {
-		return redis.DialContext(ctx, "tcp", net.JoinHostPort(o.host, strconv.Itoa(o.port)),
-			redis.DialContextFunc(dialer.DialContext),
+		socket := &lualib.MeteredConn{Cost: new(replyCost).of}
+		c, err := redis.DialContext(ctx, "tcp", net.JoinHostPort(o.host, strconv.Itoa(o.port)),
+			redis.DialContextFunc(func(ctx context.Context, network, addr string) (_ net.Conn, err error) {
+				socket.Conn, err = dialer.DialContext(ctx, network, addr)
+				return socket, err
+			}),
 			redis.DialUsername(o.user), redis.DialPassword(o.password), redis.DialDatabase(o.database))
+		if err != nil {
+			return nil, err
+		}
+		return meteredConn{c.(redis.ConnWithContext), socket}, nil
 	}
 	return client{&redis.Pool{DialContext: dial, TestOnBorrowContext: check,
 		MaxActive: o.size, MaxIdle: o.size, Wait: true}}, nil
@@ -152,7 +160,10 @@ func (d *Database) cmd(L *lua.LState, s *sandbox.State) int {
 		L.RaiseError("redis.cmd: %s", err.Error())
 	}
 	defer release()
-	v, err := pool.do(ctx, args)
+	input := s.NewInput()
+	defer input.Close()
+	v, err := pool.do(lualib.WithInput(ctx, input), args)
+	err = input.Cause(err)
 	var reply redis.Error
 	switch {
 	case errors.As(err, &reply) && missplit(words, reply.Error()): // false would look like an answer

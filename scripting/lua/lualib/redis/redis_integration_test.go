@@ -15,6 +15,9 @@ func TestIntegrationRedis(t *testing.T) {
 	d := New(&Config{Host: "127.0.0.1", Port: server.Port, Password: value.NewSecret(server.Password), PoolSize: 2})
 	r := dbtest.NewRig(t, "redis", d)
 	prefix := `assert(redis.ensure_pool({pool_id = "p"}) == true) local function cmd(...) return redis.cmd("p", ...) end `
+	r.StopsReading(prefix + `cmd("setrange large 100000000 x") cmd("get large")`)
+	r.StopsReading(prefix + `cmd("del large") cmd("eval", "for i = 1, 100 do redis.call('rpush', 'large', ('x'):rep(1000000)) end", 0) cmd("lrange large 0 -1")`)
+	r.Passes(prefix + `assert(#cmd("lrange large 0 2") == 3 and cmd("del large") == "1")`)
 	r.Passes(prefix + `
 		assert(cmd("set mykey Hello") == true and cmd("get mykey") == "Hello" and cmd("get nothing") == nil)
 		assert(cmd("SET mykey again NX") == nil and cmd("set other x xx") == nil)

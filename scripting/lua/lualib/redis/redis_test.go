@@ -11,6 +11,25 @@ import (
 	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
 
+func TestReplyCost(t *testing.T) {
+	for reply, want := range map[string]int64{
+		"$1000\r\n":                 1000 + costElement, // known before the string arrives
+		"*1000\r\n":                 1001 * costElement,
+		"$-1\r\n*-1\r\n:1000\r\n":   0,
+		"-ERR $1000\r\n":            0,
+		"$7\r\n$1000\r\n\r\n$3\r\n": 10 + 2*costElement, // content is not parsed
+	} {
+		var whole, pieces replyCost
+		got, sum := whole.of([]byte(reply)), int64(0)
+		for i := range len(reply) {
+			sum += pieces.of([]byte{reply[i]})
+		}
+		if got != sum || got < want || got > want+int64(len(reply)) {
+			t.Errorf("%q costs %d, or %d in pieces; want %d and its headers", reply, got, sum, want)
+		}
+	}
+}
+
 func TestSplit(t *testing.T) {
 	for _, tt := range []struct {
 		command       string
