@@ -132,7 +132,9 @@ func TestWasm_TenantLeavesRoomInAnInstance(t *testing.T) {
 		}
 		r.expect(acme, startAndGrow, "deny error")
 		r.logged("its share of the instance")
-		r.expect(beta, startAndGrow, "next")
+		for range 64 {
+			r.expect(beta, startAndGrow, "next")
+		}
 	}
 }
 

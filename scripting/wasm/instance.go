@@ -122,6 +122,9 @@ func (in *Instance) Values() *schema.Values { return &in.values }
 func (in *Instance) Begin(ctx context.Context, l sandbox.Limits) {
 	in.budget.begin(ctx, &l)
 	in.memory.begin(&l)
+	if len(in.tenants.growths) > 0 {
+		in.allowForOthers()
+	}
 	if in.keeps {
 		in.tenants.noteCaller(in.port.Caller.Mountpoint)
 	}

@@ -90,6 +90,18 @@ func (t *tenants) noteCaller(mountpoint string) {
 	}
 }
 
+// allowForOthers raises the memory limit of the call by what other tenants have added, at most to twice its value. Otherwise they would
+// leave only a tenth, which is less than one large message may need.
+func (in *Instance) allowForOthers() {
+	m, others := &in.memory, int64(0)
+	for tenant, n := range in.tenants.added {
+		if tenant != in.port.Caller.Mountpoint {
+			others += int64(n)
+		}
+	}
+	m.limit = min(m.limit+others, 2*m.limit, maxMemory)
+}
+
 // beginForTenant limits the memory to the tenant's share of the instance, and makes a checkpoint if the call needs one. The last
 // one serves until a timer starts, fires or ends, or noteCaller outdates it.
 func (in *Instance) beginForTenant() {
