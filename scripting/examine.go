@@ -45,7 +45,7 @@ func (p *plugin) examineScripts(cfg *conf.Result) (found []diagnose.Finding) {
 		found = slices.Concat(found, examineGrants(u), examineReach(u, p.host.ActiveHooks()), examineListeners(u, cfg))
 		if u.Exclusive && len(p.host.Tenants().All()) > 0 {
 			found = append(found, scriptWarning(u.Script, u.Point+" may block and has one state, so a slow call for one tenant holds up all others",
-				"remove keep_state and use the kv library, or raise num_states or script.max_states"))
+				"remove keep_state (in WebAssembly, lunemq_instances) and use the kv library, or raise num_states or script.max_states"))
 		}
 	}
 	return found

@@ -124,7 +124,7 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		Changed: host.HooksChanged, AwaitChain: host.AwaitHooks, Replaced: func() { host.ForgetRefusals() },
 		Spans: host.Spans(), Notifications: host.TenantPool("script_notifications", 16), Calls: p.tenants.callPool(host),
 		States: host.TenantPool("script_states", 8), Instances: host.TenantPool("script_instances", 8), SetAside: host.Ledger().SetAside,
-		TimeSlice: host.TimeSlice, Backlogged: func(mountpoint string) bool { return host.Tenants().Of(mountpoint).Backlogged() }})
+		Checkpoints: checkpointPool(host), TimeSlice: host.TimeSlice, Backlogged: func(mountpoint string) bool { return host.Tenants().Of(mountpoint).Backlogged() }})
 	if err != nil {
 		libraries.Close()
 		return err

@@ -24,6 +24,12 @@ func (l *tenantLimits) callPool(host *broker.Host) fair.Pool {
 	return host.TenantsOf(host.Ledger().Pool(budget))
 }
 
+// checkpointPool returns the pool for the checkpoints of WebAssembly instances. They do not count towards a tenant's max_memory, because
+// it is another tenant that makes them necessary. They are no larger than the instances, which do count.
+func checkpointPool(host *broker.Host) fair.Pool {
+	return host.TenantsOf(host.Ledger().Pool(ledger.Budget{Name: "script_checkpoints", Resource: ledger.Memory, Separate: true}))
+}
+
 // timerPool returns the pool for pending timers.
 func (l *tenantLimits) timerPool(host *broker.Host) fair.Pool {
 	return host.TenantsOf(host.Ledger().Pool(ledger.Budget{Name: "script_timers", Resource: ledger.Memory, Limit: l.timerMemory}))

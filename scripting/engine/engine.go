@@ -42,6 +42,8 @@ type Deps struct {
 	States, Instances fair.Pool
 	// TimeSlice returns the time slice for the long calls of a tenant. With nil they share that of other mountpoints.
 	TimeSlice func(mountpoint string) *timeslice.Group
+	// Checkpoints has the copies of the memory in Instances. It may be nil.
+	Checkpoints fair.Pool
 	// Backlogged is tenancy.Account.Backlogged. It may be nil.
 	Backlogged func(mountpoint string) bool
 	// SetAside is ledger.Ledger.SetAside, for loaded scripts and their uncharged states. It may be nil.

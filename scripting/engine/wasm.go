@@ -74,7 +74,8 @@ func (p wasmProgram) load(v *version) (runner, properties, error) {
 	l := v.withSharedMemory(v.cfg.Load().loadLimits())
 	l.Memory = int64(v.cfg.Load().MaxMemory) // an instance keeps its memory
 	port := v.callbacks.resources.NewPort()
-	in, err := p.New(l, wasm.Host{Print: v.printer(port), Now: v.engine.deps.Now, Port: port, Tenants: v.engine.deps.Instances})
+	in, err := p.New(l, wasm.Host{Print: v.printer(port), Now: v.engine.deps.Now, Port: port, Tenants: v.engine.deps.Instances,
+		Checkpoints: v.engine.deps.Checkpoints})
 	if err != nil {
 		return nil, set, err
 	}

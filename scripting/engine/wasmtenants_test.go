@@ -59,7 +59,7 @@ func (r *clockRig) expectTimers(fired, lost int64) {
 func TestWasm_TimersSurviveTheFailedCallOfATenant(t *testing.T) {
 	for instances := range 2 {
 		pool, tenants := tenantPool(0)
-		r := startTenants(t, Deps{Instances: tenants}, "a.wasm", tenantModule(instances))
+		r := startTenants(t, Deps{Checkpoints: tenants}, "a.wasm", tenantModule(instances))
 		for _, failure := range []string{trap, exhaust, startAndTrap} {
 			r.expect(alice, startTimer, "next")
 			r.expect(beta, startTimer, "next")
@@ -140,12 +140,27 @@ func TestWasm_TenantLeavesRoomInAnInstance(t *testing.T) {
 
 func TestWasm_CheckpointIsChargedToTheTenantThatGrewIt(t *testing.T) {
 	pool, tenants := tenantPool(0)
-	r := startTenants(t, Deps{Instances: tenants}, "a.wasm", tenantModule(0))
+	memory, instances := tenantPool(0)
+	r := startTenants(t, Deps{Instances: instances, Checkpoints: tenants}, "a.wasm", tenantModule(0))
 	r.expect(acme, grow, "next")
 	r.expect(acme, startTimer, "next")
 	r.expect(beta, startTimer, "next")
-	if grower, caller := pool.UsedIn("acme"), pool.UsedIn("beta"); grower < 4<<20 || caller != 128<<10 {
-		t.Errorf("%d bytes are charged to the tenant that grew the memory, and %d to the caller", grower, caller)
+	if grower, caller := pool.UsedIn("acme"), pool.UsedIn("beta"); grower != 2<<20 || caller != 128<<10 || memory.UsedIn("beta") != 0 {
+		t.Errorf("%d bytes are charged to the tenant that grew the memory, and %d + %d to the caller", grower, caller, memory.UsedIn("beta"))
+	}
+}
+
+func TestWasm_GrowthIsChargedToTheTenantWhoseTimersFillTheInstance(t *testing.T) {
+	pool, tenants := tenantPool(0)
+	r := startTenants(t, Deps{Instances: tenants}, "a.wasm", tenantModule(0))
+	r.expect(beta, grow, "next")
+	for range 30 {
+		(*Hooks)(r.Engine).AuthOnPublish(t.Context(), &hook.Publish{Client: acme, Message: &mqtt.Message{Topic: startTimer, Payload: make([]byte, 50_000)}})
+	}
+	before := pool.UsedIn("beta")
+	r.expect(beta, grow, "next")
+	if more := pool.UsedIn("beta") - before; more > 1<<20 || pool.Used() < 4<<20 {
+		t.Errorf("the caller has %d more of %d bytes", more, pool.Used())
 	}
 }
 

@@ -51,6 +51,8 @@ type Host struct {
 	Port *resources.Port
 	// Tenants, if set, is charged with the memory that calls for tenants leave in the instance. Close must then be called.
 	Tenants fair.Pool
+	// Checkpoints, if set, is charged with the copies of that memory.
+	Checkpoints fair.Pool
 }
 
 // Module is a compiled module. Safe for concurrent use. The garbage collector frees it after its
@@ -213,7 +215,7 @@ func (m *Module) New(l sandbox.Limits, h Host) (*Instance, error) {
 	if h.Port == nil {
 		h.Port = resources.Detached(m.name).NewPort()
 	}
-	in := &Instance{module: m, host: &host{port: h.Port, now: h.Now}, tenants: tenants{pool: h.Tenants, added: map[string]int{}}}
+	in := &Instance{module: m, host: &host{port: h.Port, now: h.Now}, tenants: tenants{pool: h.Tenants, copies: h.Checkpoints, added: map[string]int{}}}
 	in.callContext = context.WithValue(context.Background(), hostKey{}, in.host)
 	in.memory.budget = &in.budget
 	in.memory.begin(&l)
