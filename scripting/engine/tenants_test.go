@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -97,6 +98,23 @@ func TestBackground_BlockedTenantDelaysNoOther(t *testing.T) {
 	r.logged("timer beta")
 	r.notifyMany("acme")
 	r.logged(r.notifyMany("beta")...)
+}
+
+func TestBackground_LeavesStatesForDecidingHooks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, s, v := new(core), new(Script), &version{pool: newPool(64, 0, nil)}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		running := 0
+		for ctx.Err() == nil && running < 100 {
+			if _, ok := e.awaitCall(ctx, s, v, fmt.Sprint("tenant", running)); ok {
+				running++
+			}
+		}
+		if running != 32 {
+			t.Errorf("%d background calls use the 64 states", running)
+		}
+	})
 }
 
 func TestPool_TenantsKeepOutOfStatesWithTimersOfOthers(t *testing.T) {

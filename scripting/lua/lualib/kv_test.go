@@ -221,6 +221,26 @@ func TestKV_TenantLeavesRoom(t *testing.T) {
 }
 
 // On a low disk, a tenant's rows are saved at the rate of its other commits, and new ones are refused.
+func TestOpenKV_FailureReleasesTheCharges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, pool := &memoryRecords{records: map[string][]byte{}}, new(ledger.Ledger).Pool(ledger.Budget{})
+		k, _ := OpenKV(new(Config), m, nil, func(error) {})
+		k.Tenants = fair.All(new(ledger.Ledger).Pool(ledger.Budget{}))
+		table, _ := k.ensure("t", "set")
+		table.configure(nil, new(true))
+		_, _ = table.insert("acme", []Entry{{"key", "value"}}, false, 0)
+		m.after(saveInterval, nil)
+		if _, err := OpenKV(new(Config), m, fair.All(pool), func(error) {}); err != nil || pool.Used() == 0 {
+			t.Fatalf("%d bytes are charged: %v", pool.Used(), err)
+		}
+		pool.ReleaseAll()
+		m.records["damaged"] = []byte{0xff}
+		if _, err := OpenKV(new(Config), m, fair.All(pool), func(error) {}); err == nil || pool.Used() != 0 {
+			t.Errorf("%d bytes are charged after the error %v", pool.Used(), err)
+		}
+	})
+}
+
 func TestKV_TenantOnALowDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, pool := &memoryRecords{records: map[string][]byte{}}, new(ledger.Ledger).Pool(ledger.Budget{})
