@@ -26,17 +26,22 @@ type (
 	FeedError   = conn.FeedError
 	FeedReader  = conn.FeedReader
 	FeedMessage = conn.FeedMessage
+	FeedStage   = conn.FeedStage
 	FeedResult  = conn.FeedResult
 	FeedOutcome = conn.FeedOutcome
 )
 
-// Values of FeedOutcome.
+// Values of FeedOutcome and FeedStage.
 const (
 	FeedAcknowledged = conn.FeedAcknowledged
 	FeedRefused      = conn.FeedRefused
 	FeedSkipped      = conn.FeedSkipped
 	FeedAbandoned    = conn.FeedAbandoned
 	FeedUnsent       = conn.FeedUnsent
+
+	FeedWaiting  = conn.FeedWaiting
+	FeedDeciding = conn.FeedDeciding
+	FeedSending  = conn.FeedSending
 )
 
 // Interceptor is a part of a Service that publishes further messages with those of some topics, or changes their wills.

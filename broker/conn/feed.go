@@ -66,11 +66,27 @@ type FeedMessage struct {
 	Message *mqtt.Message
 	// Source and Number are for the reader, to recognize the message in Done.
 	Source, Number uint64
-	// Sent, if not nil, is called when the message is sent, under the rules of FeedReader.Done. Until then it may wait for on_deliver.
-	Sent func(now time.Time)
+	// Advance, if not nil, is called when the message reaches a stage. It must not block or call the connection. It returns false if the
+	// reader has taken the message back, which is then returned as FeedUnsent.
+	Advance func(now time.Time, to FeedStage) bool
 	// Deadline, unless it is zero, ends the wait for on_deliver. A message for which the hook is still failing then is skipped, so that it cannot
 	// hold the subscriber for good. Those behind it are returned as FeedUnsent.
 	Deadline time.Time
+}
+
+// FeedStage is how far a message of a feed is on its way to the client.
+type FeedStage uint8
+
+// Values of FeedStage.
+const (
+	FeedWaiting  FeedStage = iota // for on_deliver to be asked, or after its answer for room at the client
+	FeedDeciding                  // on_deliver is being asked
+	FeedSending                   // it is being sent, or skipped
+)
+
+// advance calls Advance.
+func (m *FeedMessage) advance(now time.Time, to FeedStage) bool {
+	return m.Advance == nil || m.Advance(now, to)
 }
 
 // FeedResult is what became of a message of a feed.

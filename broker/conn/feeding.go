@@ -394,7 +394,7 @@ func (c *Conn) sendFed(now time.Time, l *feedings, f *feeding) (sent int) {
 		if len(f.waiting) == 0 {
 			f.waiting = nil
 		}
-		if o.overdue {
+		if o.overdue || !o.message.advance(now, FeedSending) {
 			l.finish(f, o.message, FeedResult{Outcome: FeedUnsent})
 			continue
 		}
@@ -412,9 +412,6 @@ func (c *Conn) sendFed(now time.Time, l *feedings, f *feeding) (sent int) {
 			continue
 		}
 		sent++
-		if o.message.Sent != nil {
-			o.message.Sent(now)
-		}
 		if d.QoS == mqtt.AtMostOnce {
 			l.finish(f, o.message, FeedResult{})
 			continue
@@ -529,17 +526,18 @@ func (c *Conn) decideFed(ctx context.Context, page []FeedMessage, qos mqtt.QoS) 
 		if !chain.HasOnDeliver() || !chain.DecidesDelivery(m.Message.Topic) || ctx.Err() != nil {
 			continue
 		}
+		if now := time.Now(); !m.Deadline.IsZero() && !now.Before(m.Deadline) || !m.advance(now, FeedDeciding) {
+			offers[i].overdue = true
+			continue
+		}
 		retry, cancel := ctx, func() {}
 		if !m.Deadline.IsZero() {
-			if !time.Now().Before(m.Deadline) {
-				offers[i].overdue = true
-				continue
-			}
 			retry, cancel = context.WithDeadline(ctx, m.Deadline)
 		}
 		v, as := c.srv.MayDeliver(context.Background(), chain,
 			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic), Retry: retry})
-		offers[i].verdict = (session.Verdict{Drop: v.Decision == hook.Deny, Message: as})
+		offers[i].verdict = session.Verdict{Drop: v.Decision == hook.Deny, Message: as}
+		m.advance(time.Now(), FeedWaiting)
 		if v.Decision == hook.Deny && ctx.Err() == nil && !c.info.Ended() {
 			c.recordDeliveryDrop(m.Message.Topic, v)
 		}

@@ -129,7 +129,8 @@ func (p *pool) maintain(ctx context.Context, now time.Time, calls *sync.WaitGrou
 		for x := range s.held {
 			switch {
 			case now.Sub(x.began) < timeout:
-			case !x.sent: // no attempt: the worker has never seen it
+			case x.stage == broker.FeedDeciding: // its answer must count, or a slow hook would be asked for ever
+			case x.stage == broker.FeedWaiting: // no attempt: the worker has never seen it
 				p.settleLocked(x, unsent, "")
 			default:
 				p.settleLocked(x, timedOut, fmt.Sprintf("client %q did not acknowledge it within %v", x.to.clientID, timeout))
@@ -266,7 +267,7 @@ func (p *pool) take(ctx context.Context, s *source, r *request) {
 			continue
 		}
 		s.held[x] = struct{}{}
-		x.to.addLocked(x, broker.FeedMessage{Message: labelled(&a.entries[i], g.Attempt), Number: x.token, Sent: x.noteSent, Deadline: deadline})
+		x.to.addLocked(x, broker.FeedMessage{Message: labelled(&a.entries[i], g.Attempt), Number: x.token, Advance: x.advance, Deadline: deadline})
 	}
 }
 

@@ -47,16 +47,18 @@ type delivery struct {
 	token          uint64 // identifies it in the pool
 	number, serial uint64 // see result
 	grant          grant
-	began          time.Time // when it was taken, and then when it was sent
-	sent           bool
+	began          time.Time // when it was taken, and then when it reached its stage
+	stage          broker.FeedStage
 	bytes          int64 // in subscriber.messages
 }
 
-// noteSent is broker.FeedMessage.Sent.
-func (d *delivery) noteSent(now time.Time) {
+// advance is broker.FeedMessage.Advance.
+func (d *delivery) advance(now time.Time, to broker.FeedStage) bool {
 	d.to.pool.mu.Lock()
 	defer d.to.pool.mu.Unlock()
-	d.began, d.sent = now, true
+	d.began, d.stage = now, to
+	_, held := d.from.held[d]
+	return held
 }
 
 // labelled returns the message of a job with the user properties ts, id and attempt.

@@ -239,6 +239,7 @@ type failingHook struct{}
 func (failingHook) OnDeliver(_ context.Context, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
 	if string(d.Message.Payload) == "bad" {
 		<-d.Retry.Done()
+		timetest.Sleep(15 * time.Second) // its last request is still in progress
 		return hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage}, nil
 	}
 	timetest.Sleep(10 * time.Second)
@@ -267,6 +268,27 @@ func TestJobsSurviveAFailingOnDeliver(t *testing.T) {
 		<-time.After(10 * time.Minute)
 		if stats := r.plugin.host.Nodes()[0].Spool("queue.q").Stats(); got["bad"] || stats.Rejected != 1 {
 			t.Errorf("got %v, and %d dead letters", got, stats.Rejected)
+		}
+	})
+}
+
+func TestJobIsSentOnceAfterASlowOnDeliver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, brokertest.Options{Plugins: []broker.Plugin{brokertest.Hooks("failing", failingHook{})},
+			Set: []string{"plugins.failing=on", "queue.q.ack_timeout=2", "queue.q.max_attempts=1"}})
+		r.publish("1 2 3")
+		w, got := r.worker(named("w"), 1), ""
+		for began := time.Now(); time.Since(began) < 5*time.Minute; {
+			p, _ := w.Receive() // it may time out
+			if job, ok := p.(*packet.Publish); ok {
+				got += string(job.Payload)
+				ack(w, 0, job)
+			} else {
+				<-time.After(time.Second)
+			}
+		}
+		if got != "123" {
+			t.Errorf("got the jobs %q", got)
 		}
 	})
 }
