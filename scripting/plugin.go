@@ -101,8 +101,10 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	}
 	libraries.KV = kv
 	for _, d := range libraries.Databases {
-		if cursors, ok := d.(interface{ ChargeTo(fair.Pool) }); ok {
-			cursors.ChargeTo(host.TenantPool("script_cursors", 8))
+		if cursors, ok := d.(interface {
+			ChargeTo(batches, fetches fair.Pool)
+		}); ok {
+			cursors.ChargeTo(host.TenantPool("script_cursors", 8), fetchPool(host))
 		}
 	}
 	if p.cache != nil {

@@ -30,6 +30,14 @@ func checkpointPool(host *broker.Host) fair.Pool {
 	return host.TenantsOf(host.Ledger().Pool(ledger.Budget{Name: "script_checkpoints", Resource: ledger.Memory, Separate: true}))
 }
 
+// fetchPool returns the pool for batches of documents whose size is not known yet. It does not count towards a tenant's max_memory, because
+// most batches are far smaller than their reservation.
+func fetchPool(host *broker.Host) fair.Pool {
+	budget := *host.MemoryPool("script_fetches", 8).Budget()
+	budget.Separate = true
+	return host.TenantsOf(host.Ledger().Pool(budget))
+}
+
 // timerPool returns the pool for pending timers.
 func (l *tenantLimits) timerPool(host *broker.Host) fair.Pool {
 	return host.TenantsOf(host.Ledger().Pool(ledger.Budget{Name: "script_timers", Resource: ledger.Memory, Limit: l.timerMemory}))

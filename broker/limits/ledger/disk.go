@@ -102,7 +102,7 @@ func (l *Ledger) CheckDisk(mountpoint string, who mqtt.Principal, n int64) error
 	}
 	for _, p := range l.disk.elsewhere[mountpoint] {
 		if !slices.Contains(l.disk.byMountpoint[mountpoint], p) {
-			all, own = all+p.UsedIn(mountpoint), own+p.UsedBy(who)
+			all, own = all+p.UsedIn(mountpoint), own+p.UsedBy(Payer(mountpoint, who)) // what has no owner there is not of this mountpoint
 		}
 	}
 	if tenant {

@@ -3,6 +3,8 @@ package ledger
 import (
 	"errors"
 	"testing"
+
+	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
 // TestMargin_NodesShareADisk: each of three nodes has its own ledger, and all of them store on one disk.
@@ -29,6 +31,18 @@ func TestMargin_NodesShareADisk(t *testing.T) {
 		if err := p.ledger.CheckDisk("beta", user("beta", 0), 500); err != nil && mountpoint == "acme" {
 			t.Errorf("another tenant: %v", err)
 		}
+	}
+}
+
+func TestDisk_OwnerlessBytesElsewhereAreNotTheTenants(t *testing.T) {
+	p := newPool(0, -1)
+	l := p.ledger
+	l.DiskRoom = func(bool) int64 { return 1000 }
+	l.CountOnDiskFor("", p)
+	l.CountOnDiskElsewhere("acme", p)
+	p.Charge(mqtt.Principal{}, 1_000_000)
+	if err := l.CheckDisk("acme", mqtt.Principal{}, 100); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -157,6 +157,14 @@ const (
 	sharedBlock      = 256 << 10
 )
 
+// free returns the bytes that a call may use without reserving them.
+func (m *Memory) free() int64 {
+	if m.share != nil {
+		return tenantSharedFrom
+	}
+	return sharedFrom
+}
+
 // start begins a call.
 func (a *account) start(ctx context.Context, l Limits) {
 	a.release()
@@ -181,11 +189,7 @@ func (a *account) maxMemory() int64 {
 func (a *account) setUsed(n int64) {
 	a.memory, a.mark = a.maxMemory()-n, 0
 	if a.limits.Shared != nil {
-		free := int64(sharedFrom)
-		if a.limits.Shared.share != nil {
-			free = tenantSharedFrom
-		}
-		a.mark = max(0, a.maxMemory()-free)
+		a.mark = max(0, a.maxMemory()-a.limits.Shared.free())
 	}
 }
 

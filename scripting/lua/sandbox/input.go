@@ -17,9 +17,6 @@ type Input struct {
 	closed         bool
 }
 
-// freeInput is the number of bytes of an Input that need no shared memory.
-const freeInput = 128 << 10
-
 // NewInput returns an empty Input of the current call. The caller must close it.
 func (s *State) NewInput() *Input { return &Input{limits: s.account.limits} }
 
@@ -41,7 +38,10 @@ func (in *Input) Grow(n int64) error {
 		return in.err
 	}
 	in.used += n
-	if more := in.used - freeInput - in.reserved; more > 0 && in.limits.Shared != nil {
+	if in.limits.Shared == nil {
+		return nil
+	}
+	if more := in.used - in.limits.Shared.free() - in.reserved; more > 0 {
 		if !in.limits.Shared.Take(more) {
 			in.err = &LimitError{Breach: SharedBreach, Limits: in.limits}
 			return in.err

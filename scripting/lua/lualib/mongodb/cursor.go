@@ -39,8 +39,9 @@ type cursor struct {
 // maxBatch is the size in bytes of the largest batch of documents that a server sends. A client can limit only their number.
 const maxBatch = 16 << 20
 
-// ChargeTo makes the driver charge the batches of tenants' cursors to a pool. Call it before the first use.
-func (d *Database) ChargeTo(p fair.Pool) { d.fetches.Pool = p }
+// ChargeTo makes the driver charge the batches of tenants' cursors to a pool, and the largest possible one to another while it
+// is being fetched. Call it before the first use.
+func (d *Database) ChargeTo(batches, fetches fair.Pool) { d.batches, d.fetches.Pool = batches, fetches }
 
 type replySizeKey struct{}
 

@@ -21,6 +21,7 @@ type Database struct {
 	config  lualib.Settings[Server]
 	pools   lualib.Pools[options, client]
 	cursors cursors
+	batches fair.Pool // see ChargeTo
 	fetches fair.Gate // see fetch
 }
 
@@ -227,7 +228,7 @@ func (d *Database) find(ctx context.Context, pool string, c *mongo.Collection, a
 	if o.batch > 0 {
 		with.SetBatchSize(o.batch)
 	}
-	found := &cursor{pool: pool, tenant: lualib.Tenant(ctx), memory: d.fetches.Pool.Hold(lualib.Tenant(ctx))}
+	found := &cursor{pool: pool, tenant: lualib.Tenant(ctx), memory: d.batches.Hold(lualib.Tenant(ctx))}
 	err = d.fetch(ctx, found, func(ctx context.Context) (err error) {
 		found.Cursor, err = c.Find(ctx, args[0], with)
 		return err

@@ -63,7 +63,7 @@ func TestIntegrationMongoDB_CursorsOfTenants(t *testing.T) {
 	d := New(&Config{Server: Server{Host: "127.0.0.1", Port: server.Port, Login: server.User, Password: value.NewSecret(server.Password), AuthSource: "admin", Database: "db",
 		PoolSize: 2, WMode: "safe", ReadPreference: "primary"}})
 	pool := (&ledger.Ledger{IsTenant: func(string) bool { return true }}).Pool(ledger.Budget{Limit: func() int64 { return 4_000_000 }})
-	d.ChargeTo(fair.All(pool))
+	d.ChargeTo(fair.All(pool), fair.All(new(ledger.Ledger).Pool(ledger.Budget{})))
 	r := dbtest.NewRig(t, "mongodb", d)
 	r.Tenant = "acme"
 	r.Passes(`mongodb.ensure_pool({pool_id = "p"}) for i = 1, 10 do mongodb.insert("p", "c", {text = ("x"):rep(100000)}) end`)
