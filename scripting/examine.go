@@ -43,9 +43,14 @@ func (p *plugin) examineScripts(cfg *conf.Result) (found []diagnose.Finding) {
 	}
 	for _, u := range hooks {
 		found = slices.Concat(found, examineGrants(u), examineReach(u, p.host.ActiveHooks()), examineListeners(u, cfg))
-		if u.Exclusive && len(p.host.Tenants().All()) > 0 {
+		switch {
+		case len(p.host.Tenants().All()) == 0:
+		case u.SharedHeap:
+			found = append(found, scriptWarning(u.Script, u.Point+" keeps the data of all tenants in the same memory, so what it keeps for one can slow down the calls for others or make them fail",
+				"remove lunemq_instances, or limit in the module what it keeps for each mountpoint"))
+		case u.Exclusive:
 			found = append(found, scriptWarning(u.Script, u.Point+" may block and has one state, so a slow call for one tenant holds up all others",
-				"remove keep_state (in WebAssembly, lunemq_instances) and use the kv library, or raise num_states or script.max_states"))
+				"remove keep_state and use the kv library, or raise num_states or script.max_states"))
 		}
 	}
 	return found

@@ -63,11 +63,12 @@ type pool struct {
 
 	mu        sync.Mutex
 	queue     []chan *instance
-	creations map[string]int // by tenant
+	creations map[string]int // charged states, by tenant
+	calls     map[string]int // of takeShare in progress, by tenant
 }
 
 func newPool(size, waiting int, grow func() (*instance, error)) *pool {
-	return &pool{free: make([]cell, size), maxWaiting: waiting, grow: grow, creations: map[string]int{}}
+	return &pool{free: make([]cell, size), maxWaiting: waiting, grow: grow, creations: map[string]int{}, calls: map[string]int{}}
 }
 
 // Errors of calls that did not get a state.
@@ -103,22 +104,66 @@ func (p *pool) grab() *instance {
 	return nil
 }
 
-// grabFor is grab for a tenant, "" = none. A timer waits for the state that has started it, so a tenant gets no state with the timers
-// of others. It prefers one with its own, which leaves the rest free of them.
-func (p *pool) grabFor(tenant string) *instance {
-	if tenant == "" || p.keep || p.neverBlocks {
+// fit says how well a state suits a call for a tenant; less is better. Tenants keep apart if they can: a timer waits for the state that has
+// started it, and fills its heap.
+type fit int
+
+const (
+	ownTimers fit = iota // and no others, which leaves the remaining states free of them
+	noTimers
+	paidFor // the tenant has created it, and must not be charged for another because others use it
+	mixedTimers
+	foreignTimers
+	foreign // another tenant has created it
+)
+
+func (in *instance) fitFor(tenant string) fit {
+	creator := fair.Tenant(in.memory)
+	own, others := in.Port().HasTimers(tenant)
+	switch {
+	case creator != "" && creator != tenant:
+		return foreign
+	case own && !others:
+		return ownTimers
+	case !others:
+		return noTimers
+	case creator == tenant:
+		return paidFor
+	case own:
+		return mixedTimers
+	}
+	return foreignTimers
+}
+
+// grabFor returns the free state that suits a tenant best, or nil if none is at least as good as worst. For "" it is grab.
+func (p *pool) grabFor(tenant string, worst fit) *instance {
+	if tenant == "" || p.keep {
 		return p.grab()
 	}
-	for _, wantOwn := range []bool{true, false} {
-		for i := range p.free {
+	for {
+		var best *instance
+		at, least := 0, worst+1
+		for i := 0; i < len(p.free) && least > ownTimers; i++ {
 			if in := p.free[i].Load(); in != nil {
-				if own, others := in.Port().HasTimers(tenant); own == wantOwn && !others && p.free[i].CompareAndSwap(in, nil) {
-					return in
+				if f := in.fitFor(tenant); f < least {
+					best, at, least = in, i, f
 				}
 			}
 		}
+		if best == nil || p.free[at].CompareAndSwap(best, nil) {
+			return best
+		}
 	}
-	return nil
+}
+
+// worstFit returns the worst state that a tenant takes instead of creating one. It creates no more for keeping apart than it has calls.
+func (p *pool) worstFit(tenant string) fit {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.neverBlocks || p.creations[tenant] < p.calls[tenant] { // see countCreation
+		return paidFor
+	}
+	return foreign
 }
 
 // ready returns a free state, or nil if there is none or the pool is retired. It prefers the state that this processor
@@ -137,13 +182,21 @@ func (p *pool) ready() *instance {
 	return p.grab()
 }
 
+// readyFor returns a free state that suits a tenant, or nil if there is none or the pool is retired.
+func (p *pool) readyFor(tenant string) *instance {
+	if p.retired.Load() {
+		return nil
+	}
+	return p.grabFor(tenant, paidFor)
+}
+
 // take returns a free state, a new one, or the first that is returned within the given time. tenant is "" for other
 // callers. A tenant that has no room for a new state takes any, or waits.
 func (p *pool) take(tenant string, timeout time.Duration) (*instance, error) {
 	if p.retired.Load() {
 		return nil, errRetired
 	}
-	if in := p.grabFor(tenant); in != nil {
+	if in := p.grabFor(tenant, p.worstFit(tenant)); in != nil {
 		return in, nil
 	}
 	// With keep all states were created in advance, but a discarded one may be missing.
@@ -159,6 +212,9 @@ func (p *pool) take(tenant string, timeout time.Duration) (*instance, error) {
 		memory.Close()
 	}
 	p.created.Add(-1)
+	if in := p.grabFor(tenant, foreign); in != nil {
+		return in, nil
+	}
 	return p.wait(tenant, timeout)
 }
 
@@ -174,12 +230,9 @@ func (p *pool) reserve(tenant string, n int64) (memory *ledger.Hold, ok bool) {
 // countCreation counts a charged state that a tenant is about to create (n = 1) or has failed to create (n = -1). It returns false if
 // neverBlocks rules that out.
 func (p *pool) countCreation(tenant string, n int) bool {
-	if !p.neverBlocks {
-		return true
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.creations[tenant]+n > runtime.GOMAXPROCS(0) {
+	if p.neverBlocks && p.creations[tenant]+n > runtime.GOMAXPROCS(0) {
 		return false
 	}
 	p.creations[tenant] += n
@@ -239,14 +292,26 @@ func (p *pool) takeShare(ctx context.Context, tenant string, timeout time.Durati
 	if p.neverBlocks {
 		share = min(share, runtime.GOMAXPROCS(0))
 	}
-	if release, err = p.holders.Take(ctx, tenant, share); err != nil {
+	leave, err := p.holders.Take(ctx, tenant, share)
+	if err != nil {
 		return nil, nil, errTimeout
+	}
+	p.countCall(tenant, 1)
+	release = func() {
+		p.countCall(tenant, -1)
+		leave()
 	}
 	if in, err = p.takeInTurn(ctx, tenant, time.Until(deadline)); err != nil {
 		release()
 		return nil, nil, err
 	}
 	return in, release, nil
+}
+
+func (p *pool) countCall(tenant string, n int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.calls[tenant] += n
 }
 
 func (p *pool) wait(tenant string, timeout time.Duration) (*instance, error) {

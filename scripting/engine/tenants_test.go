@@ -126,10 +126,11 @@ func TestPool_TenantsKeepOutOfStatesWithTimersOfOthers(t *testing.T) {
 		return &instance{runner: portOnly{port: port}}, nil
 	})
 	call := func(tenant string) *instance {
-		in, err := p.take(tenant, time.Second)
+		in, release, err := p.takeShare(t.Context(), tenant, time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}
+		defer release()
 		in.Port().Caller = resources.Caller{Mountpoint: tenant, Tenant: true}
 		if id, err := in.Port().Start(resources.Schedule{Delay: time.Hour}, nil, 0); id == 0 {
 			t.Fatal("no timer: ", err)
@@ -148,6 +149,40 @@ func TestPool_TenantsKeepOutOfStatesWithTimersOfOthers(t *testing.T) {
 		t.Error("a third tenant gets no new state")
 	}
 	call("delta") // at the limit, any state will do
+}
+
+// Another tenant starts timers in all states that it can get, with and without room for more.
+func TestPool_TenantPaysForNoMoreStatesThanItHasCalls(t *testing.T) {
+	for _, room := range []int64{0, 100} {
+		set := resources.NewHost(nil, nil).NewSet("s", func() int { return 10_000 }, func(int) {})
+		p := newPool(64, 10, func() (*instance, error) {
+			port := set.NewPort()
+			port.Loaded()
+			return &instance{runner: portOnly{port: port}}, nil
+		})
+		memory := new(ledger.Ledger).Pool(ledger.Budget{TenantLimit: func(tenant string) int64 { return map[string]int64{"acme": room, "beta": 100}[tenant] }})
+		p.memory, p.stateBytes, p.uncharged = fair.All(memory), 1, 3
+		_ = p.prefill(3)
+		calls := func(tenant string, n int) {
+			for range min(n, p.sizeFor(tenant)*3/4) {
+				in, release, err := p.takeShare(t.Context(), tenant, time.Minute)
+				if err != nil {
+					t.Fatal(err)
+				}
+				in.Port().Caller = resources.Caller{Mountpoint: tenant, Tenant: true}
+				_, _ = in.Port().Start(resources.Schedule{Delay: time.Hour}, nil, 0)
+				defer release()
+				defer p.put(in)
+			}
+		}
+		for n := range 48 {
+			calls("acme", n)
+			calls("beta", 1)
+		}
+		if n := memory.UsedIn("beta"); n > 1 {
+			t.Errorf("the tenant pays for %d states", n)
+		}
+	}
 }
 
 func TestPool_ClaimsDoNotStarveCalls(t *testing.T) {

@@ -48,6 +48,7 @@ type HookUsage struct {
 	VerneMQ       bool   // the script has VerneMQ's dialect
 	Late          bool   // it is asked through hook.Plugin.Late
 	Exclusive     bool   // its calls may be slow, and have only one state
+	SharedHeap    bool   // it is a module with lunemq_instances, whose memory all tenants use
 	Bundled       bool   // it is an authenticator that a setting script.auth_NAME.enabled has loaded
 }
 
@@ -72,8 +73,8 @@ func (e *Engine) Usage() (list []HookUsage, unregistered []string) {
 			u := v.usageOf(k)
 			calls, grants := s.totals(k)
 			h := HookUsage{Script: s.name, Point: k.name(), Calls: calls - u.callsBefore, Grants: grants - u.grantsBefore,
-				Exclusive: v.onWorkers.Load() && len(v.poolFor(k).free) == 1,
-				VerneMQ:   v.dialect.vernemq, Late: v.late() && k.authorizes(), Bundled: slices.Contains(cfg.Auth.Paths(cfg.BundledDir), s.path)}
+				Exclusive: v.onWorkers.Load() && len(v.poolFor(k).free) == 1, SharedHeap: v.pool.keep && v.pool.neverBlocks,
+				VerneMQ: v.dialect.vernemq, Late: v.late() && k.authorizes(), Bundled: slices.Contains(cfg.Auth.Paths(cfg.BundledDir), s.path)}
 			if name := u.shadowedBy.Load(); name != nil {
 				h.ShadowedBy = *name
 			}

@@ -21,6 +21,7 @@ var (
 	startAndGrow    = strings.Repeat("t", 6) // by one page
 	trapUnlessFired = strings.Repeat("t", 7)
 	markAsFired     = strings.Repeat("t", 8)
+	collect         = strings.Repeat("t", 10) // executes two to three times script.max_instructions
 )
 
 // tenantModule returns a module whose timers have their data in its memory: a timer traps if its mark there is missing.
@@ -37,6 +38,7 @@ func tenantModule(instances int) string {
 	more := slices.Concat(n(32), []byte{0x40, 0, 0x1a})
 	body := slices.Concat(on(startTimer, start), on(trap, unreachable), on(grow, more), on(exhaust, slices.Repeat(more, 5)),
 		on(startAndTrap, start, unreachable), on(startAndGrow, start, n(1), []byte{0x40, 0, 0x1a}),
+		on(collect, n(8), n(250_000), store, []byte{0x03, 0x40}, n(8), n(8), load, n(1), []byte{0x6b}, store, n(8), load, []byte{0x0d, 0, 0x0b}),
 		on(markAsFired, n(4), n(1), store), on(trapUnlessFired, n(4), load, []byte{0x45, 0x04, 0x40, 0x00, 0x0b}), wasmtest.Answer(0, 0))
 	// A timer sets the address 4 to 1.
 	check := slices.Concat([]byte{0x20, 0, 0xa7}, n(0), load, []byte{0x4b, 0x04, 0x40, 0x00, 0x0b}, n(4), n(1), store)
@@ -88,6 +90,32 @@ func TestWasm_KeptStateSurvivesTheFailedCallOfATenant(t *testing.T) {
 			r.expect(other, trapUnlessFired, "next")
 		}
 	}
+}
+
+func TestWasm_CallMayCollectTheGarbageOfOthers(t *testing.T) {
+	for instances := range 2 {
+		r := startTenants(t, Deps{}, "a.wasm", tenantModule(instances))
+		r.expect(beta, collect, "deny error")
+		r.expect(acme, grow, "next")
+		r.expect(acme, startTimer, "next")
+		r.expect(beta, collect, "next")
+	}
+}
+
+func TestWasm_TenantsWithTimersKeepApart(t *testing.T) {
+	copies, d := tenantPool(0)
+	deps := Deps{Checkpoints: d}
+	_, deps.Calls = tenantPool(0)
+	_, deps.Notifications = tenantPool(0)
+	r := startClockFor(t, deps, "a.wasm", tenantModule(0), func(*Config) {})
+	for range 3 {
+		r.expect(acme, startTimer, "next")
+		r.expect(beta, startTimer, "next")
+	}
+	if copies.Used() != 0 {
+		t.Errorf("they share an instance: %v", copies.Charges())
+	}
+	r.expectTimers(6, 0)
 }
 
 func TestWasm_GrowthIsCharged(t *testing.T) {

@@ -37,6 +37,9 @@ func (p *Port) Revision() (revision int64, shared bool) {
 	return p.revision, len(p.timers) > p.ofTenants[p.Caller.Mountpoint].timers
 }
 
+// HasTimersOfCalls reports whether a timer is pending that a call has started. It takes no lock.
+func (s *Set) HasTimersOfCalls() bool { return s.ofCalls.Load() > 0 }
+
 // HasTimers reports whether calls in this state have started pending timers for a tenant, and for anybody else. Any goroutine may call it.
 func (p *Port) HasTimers(tenant string) (own, others bool) {
 	if !p.hasTimers.Load() {
@@ -118,6 +121,7 @@ func (p *Port) addLocked(t *Timer) {
 	p.revision++
 	t.revision, p.timers[t] = p.revision, struct{}{}
 	p.hasTimers.Store(true)
+	p.set.ofCalls.Add(1)
 	if t.Tenant {
 		u := p.ofTenants[t.Mountpoint]
 		p.ofTenants[t.Mountpoint] = usage{u.timers + 1, u.retained + t.Retained}
@@ -128,6 +132,7 @@ func (p *Port) deleteLocked(t *Timer) {
 	p.revision++
 	delete(p.timers, t)
 	p.hasTimers.Store(len(p.timers) > 0)
+	p.set.ofCalls.Add(-1)
 	if t.Tenant {
 		u := p.ofTenants[t.Mountpoint]
 		p.ofTenants[t.Mountpoint] = usage{u.timers - 1, u.retained - t.Retained}

@@ -85,6 +85,7 @@ type Set struct {
 	released  chan struct{}
 
 	metrics atomic.Pointer[[]*Metric] // by handle; replaced under Host.mu
+	ofCalls atomic.Int64              // pending timers that calls have started
 
 	mu        sync.Mutex
 	ports     int              // created so far

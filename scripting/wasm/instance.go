@@ -120,6 +120,9 @@ func (in *Instance) Values() *schema.Values { return &in.values }
 
 // Begin sets the limits of a call.
 func (in *Instance) Begin(ctx context.Context, l sandbox.Limits) {
+	if len(in.tenants.growths) > 0 {
+		in.allowForCollection(&l)
+	}
 	in.budget.begin(ctx, &l)
 	in.memory.begin(&l)
 	if len(in.tenants.growths) > 0 {
@@ -218,6 +221,7 @@ func (in *Instance) Steps() int64 { return in.budget.steps() / speedOverLua }
 // Reset ends a call. It returns false if the instance must be closed.
 func (in *Instance) Reset() bool {
 	in.memory.end()
+	in.noteSteps()
 	in.budget.ctx = nil // it may refer to the Instance
 	if left := in.stackLeft.Get(); left != meter.MaxStack {
 		if left%2 == 1 && !in.raw.IsClosed() {

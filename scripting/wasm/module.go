@@ -215,7 +215,7 @@ func (m *Module) New(l sandbox.Limits, h Host) (*Instance, error) {
 	if h.Port == nil {
 		h.Port = resources.Detached(m.name).NewPort()
 	}
-	in := &Instance{module: m, host: &host{port: h.Port, now: h.Now}, tenants: tenants{pool: h.Tenants, copies: h.Checkpoints, added: map[string]int{}}}
+	in := &Instance{module: m, host: &host{port: h.Port, now: h.Now}, tenants: tenants{pool: h.Tenants, copies: h.Checkpoints, added: map[string]int{}, resting: map[string]time.Time{}}}
 	in.callContext = context.WithValue(context.Background(), hostKey{}, in.host)
 	in.memory.budget = &in.budget
 	in.memory.begin(&l)

@@ -2,10 +2,12 @@ package wasm
 
 import (
 	"slices"
+	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/quota"
+	"github.com/lunemq/lunemq/scripting/lua/sandbox"
 )
 
 // tenants has what calls for tenants have left in an instance. Owned by the caller of the instance.
@@ -13,8 +15,10 @@ type tenants struct {
 	pool, copies   fair.Pool // see Host
 	size, capacity int       // of the memory when the current call began, in bytes
 	growths        []growth
-	added          map[string]int // the sum of growths by tenant
-	checkpoint     *checkpoint    // nil = none
+	added          map[string]int       // the sum of growths by tenant
+	checkpoint     *checkpoint          // nil = none
+	usualSteps     int64                // the instruction limit of the current call if allowForCollection has raised it, otherwise 0
+	resting        map[string]time.Time // by mountpoint, see noteSteps
 
 	// Only if the instance keeps its state:
 	caller *string // the mountpoint of the last call; nil = there was none
@@ -102,6 +106,34 @@ func (in *Instance) allowForOthers() {
 	m.limit = min(m.limit+others, 2*m.limit, maxMemory)
 }
 
+// collectionCost is the number of instructions that a garbage collector may need for one byte of its heap.
+const collectionCost = 32
+
+// collectionBurst is how far ahead of its half of the time a mountpoint may be, because one collection can span several calls.
+const collectionBurst = time.Second
+
+// allowForCollection gives a call the instructions to collect the garbage of a heap that has the data of others. Without them, all calls would
+// fail once a collection is due, because each returns to the checkpoint. A mountpoint can use them for half of the time, see noteSteps.
+func (in *Instance) allowForCollection(l *sandbox.Limits) {
+	t, mountpoint := &in.tenants, in.port.Caller.Mountpoint
+	_, others := in.port.HasTimers(mountpoint)
+	if l.Instructions > 0 && (others || in.keeps) && time.Until(t.resting[mountpoint]) < collectionBurst {
+		t.usualSteps = l.Instructions
+		l.Instructions += collectionCost * int64(max(0, len(in.memory.bytes)-in.startSize))
+	}
+}
+
+// noteSteps follows each call. One that has used the instructions of allowForCollection counts with twice its duration.
+func (in *Instance) noteSteps() {
+	t := &in.tenants
+	if t.usualSteps > 0 && in.budget.steps() > t.usualSteps && !in.budget.began.IsZero() {
+		mountpoint := in.port.Caller.Mountpoint
+		debt := max(0, t.resting[mountpoint].Sub(in.budget.began))
+		t.resting[mountpoint] = in.budget.began.Add(debt + 2*time.Since(in.budget.began))
+	}
+	t.usualSteps = 0
+}
+
 // beginForTenant limits the memory to the tenant's share of the instance, and makes a checkpoint if the call needs one. The last
 // one serves until a timer starts, fires or ends, or noteCaller outdates it.
 func (in *Instance) beginForTenant() {
@@ -168,7 +200,7 @@ func (in *Instance) endForTenant() bool {
 func (in *Instance) chargeTimers(n int64) (sum int64) {
 	t := &in.tenants
 	for other, retained := range in.port.RetainedByOthers() {
-		owed := 2 * retained // with the gaps in the module's heap
+		owed := 2 * max(retained, int64(t.added[other])) // a garbage collector lets the heap grow to twice what is in use
 		for _, g := range t.growths {
 			if g.tenant == other {
 				owed -= g.hold.Size()
