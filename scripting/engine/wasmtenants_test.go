@@ -178,20 +178,6 @@ func TestWasm_CheckpointIsChargedToTheTenantThatGrewIt(t *testing.T) {
 	}
 }
 
-func TestWasm_GrowthIsChargedToTheTenantWhoseTimersFillTheInstance(t *testing.T) {
-	pool, tenants := tenantPool(0)
-	r := startTenants(t, Deps{Instances: tenants}, "a.wasm", tenantModule(0))
-	r.expect(beta, grow, "next")
-	for range 30 {
-		(*Hooks)(r.Engine).AuthOnPublish(t.Context(), &hook.Publish{Client: acme, Message: &mqtt.Message{Topic: startTimer, Payload: make([]byte, 50_000)}})
-	}
-	before := pool.UsedIn("beta")
-	r.expect(beta, grow, "next")
-	if more := pool.UsedIn("beta") - before; more > 1<<20 || pool.Used() < 4<<20 {
-		t.Errorf("the caller has %d more of %d bytes", more, pool.Used())
-	}
-}
-
 // The pages that one tenant has added must not hold the data of another without a charge.
 func TestWasm_TimersAreChargedWithTheirArguments(t *testing.T) {
 	pool, tenants := tenantPool(0)

@@ -58,19 +58,6 @@ func (p *Port) Retained() int64 {
 	return p.ofTenants[p.Caller.Mountpoint].retained
 }
 
-// RetainedByOthers is Retained for each other tenant that has timers in this state.
-func (p *Port) RetainedByOthers() map[string]int64 {
-	p.set.mu.Lock()
-	defer p.set.mu.Unlock()
-	bytes := map[string]int64{}
-	for tenant, u := range p.ofTenants {
-		if tenant != p.Caller.Mountpoint {
-			bytes[tenant] = u.retained
-		}
-	}
-	return bytes
-}
-
 // Started says that on_start has succeeded in this state. If it has started timers, Reset has it called again.
 func (p *Port) Started() {
 	p.set.mu.Lock()

@@ -195,26 +195,6 @@ func (in *Instance) endForTenant() bool {
 	return in.rebuild(&c.snapshot)
 }
 
-// chargeTimers charges up to n bytes of the call's growth to other tenants whose timers occupy memory that they have not paid for, and
-// returns the sum. Otherwise a tenant could fill the pages of another, which would have to add more.
-func (in *Instance) chargeTimers(n int64) (sum int64) {
-	t := &in.tenants
-	for other, retained := range in.port.RetainedByOthers() {
-		owed := 2 * max(retained, int64(t.added[other])) // a garbage collector lets the heap grow to twice what is in use
-		for _, g := range t.growths {
-			if g.tenant == other {
-				owed -= g.hold.Size()
-			}
-		}
-		if part := min(owed, n-sum); part > 0 {
-			hold := t.pool.Hold(other)
-			hold.Charge(part)
-			t.growths, sum = append(t.growths, growth{other, t.size, 0, hold}), sum+part
-		}
-	}
-	return sum
-}
-
 // chargeGrowth charges the tenant with the memory that its call has added. It returns false if the instance must not keep that.
 func (in *Instance) chargeGrowth() bool {
 	t, tenant := &in.tenants, in.port.Caller.Mountpoint
@@ -222,7 +202,6 @@ func (in *Instance) chargeGrowth() bool {
 	if size <= 0 {
 		return true
 	}
-	more -= in.chargeTimers(more)
 	hold := t.pool.Hold(tenant)
 	if in.keeps { // it has the data of others, and the number of such instances is fixed
 		hold.Charge(more)

@@ -63,9 +63,12 @@ func (d *Database) fetch(ctx context.Context, c *cursor, f func(context.Context)
 	err = f(context.WithValue(ctx, replySizeKey{}, &size))
 	leave()
 	c.memory.Close()
-	if err == nil && c.memory.Reserve(size) != nil {
-		return fmt.Errorf("the tenant has no room for %d more bytes in open cursors (see ledger show pool=script_cursors); "+
-			"close them with mongodb.close, or set a smaller batchsize", size)
+	for err == nil && c.memory != nil && c.memory.Size() < size {
+		// In pieces, because the last reservation of a tenant may exceed its part of the pool.
+		if c.memory.Reserve(min(size-c.memory.Size(), 1<<20)) != nil {
+			return fmt.Errorf("the tenant has no room for %d more bytes in open cursors (see ledger show pool=script_cursors); "+
+				"close them with mongodb.close, or set a smaller batchsize", size)
+		}
 	}
 	return err
 }
