@@ -96,7 +96,7 @@ func (v *version) begin(ctx context.Context, in *instance, by resources.Caller) 
 // take gets a state, or sets c.err.
 func (c *call) take(waiter *hook.Client) {
 	from, shares := c.version.poolFor(c.slot), c.client.Mountpoint != "" && c.version.onWorkers.Load()
-	apart := from.neverBlocks && c.client.Mountpoint != "" && c.version.callbacks.resources.HasTimersOfCalls() // see fit
+	apart := from.neverBlocks && c.client.Mountpoint != "" && from.hasTimers() // see fit
 	if !shares && !apart {
 		c.in = from.ready()
 		if c.in != nil {
@@ -110,8 +110,11 @@ func (c *call) take(waiter *hook.Client) {
 	}
 	if shares && tenant != "" {
 		c.in, c.release, c.err = from.takeShare(ctx, tenant, timeout)
-	} else if c.in = from.readyFor(tenant); c.in == nil {
-		c.in, c.err = from.takeInTurn(ctx, tenant, timeout)
+	} else {
+		c.in = from.readyFor(tenant)
+		if c.in == nil {
+			c.in, c.err = from.takeInTurn(ctx, tenant, timeout)
+		}
 	}
 	if c.err == errTimeout && ctx.Err() != nil {
 		c.err = errDisconnected

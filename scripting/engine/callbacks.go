@@ -332,6 +332,10 @@ func (c *callbacks) call(name string, by resources.Caller, port *resources.Port,
 				return nil
 			}
 		} else {
+			if by.Tenant {
+				from.countCall(by.Mountpoint, 1)
+				defer from.countCall(by.Mountpoint, -1)
+			}
 			v.begin(e.observers.ctx, in, by)
 			err = in.Invoke(callback)
 			if steps := in.Steps(); steps > verySlowFactor*slowCall && from.keep { // hooks would wait for it on a loop

@@ -53,6 +53,8 @@ type pool struct {
 	uncharged  int64
 	// neverBlocks is set if calls only compute. A tenant then creates and uses at most one state for each processor.
 	neverBlocks bool
+	// hasTimers reports whether calls have started timers that are pending.
+	hasTimers func() bool
 
 	wishes     atomic.Pointer[[]*wish] // see claim; written with mu held
 	retired    atomic.Bool
@@ -64,11 +66,12 @@ type pool struct {
 	mu        sync.Mutex
 	queue     []chan *instance
 	creations map[string]int // charged states, by tenant
-	calls     map[string]int // of takeShare in progress, by tenant
+	calls     map[string]int // of takeShare and of timers in progress, by tenant
 }
 
 func newPool(size, waiting int, grow func() (*instance, error)) *pool {
-	return &pool{free: make([]cell, size), maxWaiting: waiting, grow: grow, creations: map[string]int{}, calls: map[string]int{}}
+	return &pool{free: make([]cell, size), maxWaiting: waiting, grow: grow, creations: map[string]int{}, calls: map[string]int{},
+		hasTimers: func() bool { return true }}
 }
 
 // Errors of calls that did not get a state.
@@ -111,19 +114,19 @@ type fit int
 const (
 	ownTimers fit = iota // and no others, which leaves the remaining states free of them
 	noTimers
-	paidFor // the tenant has created it, and must not be charged for another because others use it
+	paidFor  // the tenant has created it, and must not be charged for another because others use it
+	borrowed // another tenant has created it, and it has no timers of others
 	mixedTimers
 	foreignTimers
-	foreign // another tenant has created it
 )
 
 func (in *instance) fitFor(tenant string) fit {
 	creator := fair.Tenant(in.memory)
 	own, others := in.Port().HasTimers(tenant)
 	switch {
-	case creator != "" && creator != tenant:
-		return foreign
-	case own && !others:
+	case !others && creator != "" && creator != tenant:
+		return borrowed
+	case !others && own:
 		return ownTimers
 	case !others:
 		return noTimers
@@ -156,14 +159,18 @@ func (p *pool) grabFor(tenant string, worst fit) *instance {
 	}
 }
 
-// worstFit returns the worst state that a tenant takes instead of creating one. It creates no more for keeping apart than it has calls.
+// worstFit returns the worst state that a tenant takes instead of creating one. It creates no more for keeping apart than it has calls. It
+// borrows no state for a second call, because the tenant that has paid for it would have to create another.
 func (p *pool) worstFit(tenant string) fit {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.neverBlocks || p.creations[tenant] < p.calls[tenant] { // see countCreation
-		return paidFor
+	switch calls := p.calls[tenant]; {
+	case !p.neverBlocks && p.creations[tenant] >= calls: // otherwise see countCreation
+		return foreignTimers
+	case calls <= 1 && !p.hasTimers():
+		return borrowed
 	}
-	return foreign
+	return paidFor
 }
 
 // ready returns a free state, or nil if there is none or the pool is retired. It prefers the state that this processor
@@ -184,8 +191,8 @@ func (p *pool) ready() *instance {
 
 // readyFor returns a free state that suits a tenant, or nil if there is none or the pool is retired.
 func (p *pool) readyFor(tenant string) *instance {
-	if p.retired.Load() {
-		return nil
+	if tenant == "" || p.retired.Load() {
+		return p.ready()
 	}
 	return p.grabFor(tenant, paidFor)
 }
@@ -212,7 +219,7 @@ func (p *pool) take(tenant string, timeout time.Duration) (*instance, error) {
 		memory.Close()
 	}
 	p.created.Add(-1)
-	if in := p.grabFor(tenant, foreign); in != nil {
+	if in := p.grabFor(tenant, foreignTimers); in != nil {
 		return in, nil
 	}
 	return p.wait(tenant, timeout)

@@ -151,6 +151,23 @@ func TestPool_TenantsKeepOutOfStatesWithTimersOfOthers(t *testing.T) {
 	call("delta") // at the limit, any state will do
 }
 
+func TestPool_TenantsShareIdleStatesWithoutTimers(t *testing.T) {
+	p := newPool(64, 10, newPortOnly)
+	_, p.memory = tenantPool(0)
+	p.hasTimers = func() bool { return false }
+	for i := range 100 {
+		in, release, err := p.takeShare(t.Context(), fmt.Sprint("tenant", i), time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.put(in)
+		release()
+	}
+	if n := p.created.Load(); n != 1 {
+		t.Errorf("one call at a time has created %d states", n)
+	}
+}
+
 // Another tenant starts timers in all states that it can get, with and without room for more.
 func TestPool_TenantPaysForNoMoreStatesThanItHasCalls(t *testing.T) {
 	for _, room := range []int64{0, 100} {

@@ -212,6 +212,7 @@ func (v *version) newPool() *pool {
 	// One for each processor, and one for a hook that a script's own message calls.
 	p.memory, p.stateBytes, p.uncharged = v.engine.deps.States, v.stateBytes, int64(runtime.GOMAXPROCS(0))+1
 	_, p.neverBlocks = v.program.(wasmProgram)
+	p.hasTimers = func() bool { return v.callbacks.resources.HasTimersOfCalls() }
 	p.replace = v.engine.observers.inBackground
 	p.failed = func(err error) { v.engine.deps.Log.Error("script error", "script", v.name, "err", err) }
 	return p

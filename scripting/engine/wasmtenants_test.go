@@ -96,8 +96,9 @@ func TestWasm_CallMayCollectTheGarbageOfOthers(t *testing.T) {
 	for instances := range 2 {
 		r := startTenants(t, Deps{}, "a.wasm", tenantModule(instances))
 		r.expect(beta, collect, "deny error")
-		r.expect(acme, grow, "next")
-		r.expect(acme, startTimer, "next")
+		other := []*hook.Client{acme, alice}[instances]
+		r.expect(other, grow, "next")
+		r.expect(other, startTimer, "next")
 		r.expect(beta, collect, "next")
 	}
 }

@@ -120,7 +120,7 @@ func (in *Instance) Values() *schema.Values { return &in.values }
 
 // Begin sets the limits of a call.
 func (in *Instance) Begin(ctx context.Context, l sandbox.Limits) {
-	if len(in.tenants.growths) > 0 {
+	if len(in.tenants.growths) > 0 || in.port.Caller.Tenant {
 		in.allowForCollection(&l)
 	}
 	in.budget.begin(ctx, &l)

@@ -150,7 +150,8 @@ func (d *Database) execute(L *lua.LState, s *sandbox.State) int {
 	}
 	tag, err := r.Close()
 	refused, tooLarge := (*pgconn.PgError)(nil), (*pgproto3.ExceededMaxBodyLenErr)(nil)
-	switch err = input.Cause(err); {
+	err = input.Cause(err)
+	switch {
 	case errors.As(err, &tooLarge):
 		L.RaiseError("%s.execute: a row has more than %d bytes (script.max_memory)", d.name, input.Max())
 	case errors.As(err, &refused):

@@ -42,7 +42,8 @@ func (r *replyCost) of(input []byte) (cost int64) {
 			continue
 		}
 		b := input[0]
-		switch input = input[1:]; {
+		input = input[1:]
+		switch {
 		case r.kind == 0:
 			r.kind = b
 		case b == '\n':
