@@ -65,8 +65,11 @@ func (s *sink) prepare(ctx context.Context, x *item, limit int) (size int) {
 	if x.failure == nil && len(x.rows) == 0 {
 		x.outcome = outcome{finished: true, skipped: true}
 	}
+	if len(x.rows) == 0 {
+		r.Hook = nil // size may lack it
+	}
 	if r.Message != x.entry.Message {
-		size += len(r.Message.Payload)
+		size += len(r.Message.Topic) + len(r.Message.Payload)
 	}
 	return size
 }

@@ -393,6 +393,26 @@ func TestRows(t *testing.T) {
 	}, "rows=payload")
 }
 
+// TestHook_FieldsCountAsRows: large fields end a batch, and too large ones make a dead letter.
+func TestHook_FieldsCountAsRows(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.with(func() {
+			r.script = func(p string) (hook.Verdict, *hook.SinkResult) {
+				n := r.sink.maxExpanded() * 2 / 3
+				if p == "huge" {
+					n *= 2
+				}
+				return hook.Accept, &hook.SinkResult{Fields: map[string]any{"x": strings.Repeat("x", n)}}
+			}
+		})
+		r.publish("a", "b", "c", "d", "huge", "e")
+		r.after(time.Second, "a b c d e", "huge", 0)
+		if got := r.sink.status.Total(); got.Batches != 3 {
+			t.Errorf("got %+v", got)
+		}
+	}, "field.x=hook")
+}
+
 // TestRows_MemoryIsBounded: many rows end a batch, and too many make a dead letter.
 func TestRows_MemoryIsBounded(t *testing.T) {
 	list := func(n int) string { return "[0" + strings.Repeat(",0", n-1) + "]" }

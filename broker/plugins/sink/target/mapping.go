@@ -114,6 +114,13 @@ func (m *Mapping) Append(list []*Record, r *Record, hooked []map[string]any, lim
 	if hooked != nil && len(hooked) == 0 {
 		return list, 0, nil
 	}
+	for name, value := range r.Hook {
+		text, _ := value.(string)
+		size += valueOverhead + len(name) + EscapedSize(text)
+	}
+	if size > limit {
+		return list, size, fmt.Errorf("the fields that on_sink has returned need more than %d bytes, the limit that follows from memory_limit", limit)
+	}
 	if m.pattern != nil {
 		r.shared = &shared{pattern: m.pattern, match: m.pattern.FindSubmatchIndex(r.Message.Payload)}
 		if r.shared.match == nil {
@@ -124,7 +131,7 @@ func (m *Mapping) Append(list []*Record, r *Record, hooked []map[string]any, lim
 		if err := m.choose(r); err != nil {
 			return list, 0, err
 		}
-		return append(list, r), m.repeatedBytes(r.Message.Size() + len(r.Message.Publisher.ClientID)), nil
+		return append(list, r), size + m.repeatedBytes(r.Message.Size() + len(r.Message.Publisher.ClientID)), nil
 	}
 	if r.shared == nil {
 		r.shared = new(shared)
