@@ -456,6 +456,10 @@ func (s *Server) askPublish(ctx context.Context, chain *hook.Chain,
 			return *refusal, nil
 		}
 	}
+	mod, refusal := s.limitGrowth(q.Message, mod)
+	if refusal != nil {
+		return *refusal, nil
+	}
 	if mod.Topic != nil && s.hookTopic(*mod.Topic) != *mod.Topic { // the plugin delays it
 		q.Message.Permit = permitOf(q.Client, q.Message, q.Message.Topic, &v)
 	}

@@ -91,7 +91,9 @@ func inputLimits(cfg *session.Config, mod *hook.RegisterResult) (rate int, polic
 
 // modify applies what the hooks ask for. The message is not yet routed.
 func (in *reader) modify(now time.Time, m *mqtt.Message, mod *hook.PublishResult) {
+	before := m.Size()
 	mod.Apply(now, m)
+	in.counts.expanded += min(maxBytes, max(0, m.Size()-before))
 	if mod.Throttle > 0 {
 		in.conn.throttle(now, mod.Throttle)
 	}

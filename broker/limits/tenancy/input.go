@@ -59,6 +59,18 @@ func (p *Pacer) AwaitCopy(ctx context.Context, n int, memoryLimit int64) error {
 	return nil
 }
 
+// maxGrowthWait is how far the bytes of PaceGrowth may be ahead of their rate.
+const maxGrowthWait = fillTime / 8
+
+// PaceGrowth is PaceInput for n bytes that a hook has added to a message. They count as copies. Pauses come too late if many clients publish
+// at once, so it returns false, and counts nothing, if the message must be refused.
+func (p *Pacer) PaceGrowth(now time.Time, n int, memoryLimit int64) (wait time.Duration, ok bool) {
+	if until := p.copiedUntil.Load(); until != 0 && until-beat.Stamp(now) > int64(maxGrowthWait) {
+		return 0, false
+	}
+	return p.paceMemory(&p.copiedUntil, now, n, memoryLimit), true
+}
+
 func (p *Pacer) paceMemory(debt *atomic.Int64, now time.Time, n int, memoryLimit int64) (wait time.Duration) {
 	fill := fillTime
 	if until := p.slowUntil.Load(); until != 0 && until > beat.Stamp(now) {

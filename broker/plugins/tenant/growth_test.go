@@ -1,0 +1,70 @@
+package tenant_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/tenant"
+)
+
+// enlarger replaces a payload by as many megabytes as its topic says.
+type enlarger struct{ zeros []byte }
+
+func (e enlarger) AuthOnPublish(_ context.Context, p *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+	n, _ := strconv.Atoi(p.Message.Topic)
+	return hook.Accept, &hook.PublishResult{Payload: new(e.zeros[:n<<20])}
+}
+
+// emptyMachine is a pressure.Meter with plenty of everything.
+type emptyMachine struct{}
+
+func (emptyMachine) MemoryUsed() int64                              { return 0 }
+func (emptyMachine) MemoryTotal() int64                             { return 1 << 40 }
+func (emptyMachine) DiskSpace(string) (free, size int64, err error) { return 1 << 40, 1 << 40, nil }
+
+func TestHookThatEnlargesMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		watch := pressure.NewWithMeter(&brokertest.Config(t, "memory_limit=1GB", "min_free_disk=0").Pressure, "", nil, emptyMachine{})
+		t.Cleanup(watch.Close)
+		b := brokertest.Start(t, brokertest.Options{Pressure: watch, Network: &pipes{make(chan net.Conn), make(chan struct{})},
+			Plugins: []broker.Plugin{tenant.Plugin(), brokertest.Hooks("enlarger", enlarger{make([]byte, 9<<20)})},
+			Set:     []string{"listener.tcp.default.mountpoint=acme", "plugins.enlarger=on", "plugins.enlarger.priority=1"}})
+		says(t, b, "tenant add mountpoint=acme", "Done")
+		publish := func(c *brokertest.Client, megabytes string) mqtt.ReasonCode {
+			return c.Publish(packet.Publish{Topic: megabytes, QoS: 1})
+		}
+		c, _ := b.Connect(clean("c"))
+		if code := publish(c, "9"); code != mqtt.QuotaExceeded {
+			t.Errorf("a message of more than 1/128 of memory_limit: %v", code)
+		}
+		began := time.Now()
+		for range 128 {
+			if code := publish(c, "4"); code != mqtt.NoMatchingSubscribers {
+				t.Fatalf("one client is paced, but got %v", code)
+			}
+		}
+		if took := time.Since(began); took < 900*time.Millisecond {
+			t.Errorf("half of memory_limit has passed in %v of simulated time", took)
+		}
+		refused := 0
+		for i := range 100 {
+			if other, _ := b.Connect(clean(fmt.Sprint(i))); publish(other, "4") == mqtt.QuotaExceeded {
+				refused++
+			}
+		}
+		if refused < 50 || refused > 90 {
+			t.Errorf("%d of 100 clients that publish at once are refused", refused)
+		}
+	})
+}
