@@ -10,7 +10,6 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/hook"
-	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/mqtt/sparkplug"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/scripting/engine"
@@ -100,13 +99,7 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 		}
 	}
 	libraries.KV = kv
-	for _, d := range libraries.Databases {
-		if cursors, ok := d.(interface {
-			ChargeTo(batches, fetches fair.Pool)
-		}); ok {
-			cursors.ChargeTo(host.TenantPool("script_cursors", 8), fetchPool(host))
-		}
-	}
+	limitDatabases(host, libraries.Databases)
 	if p.cache != nil {
 		p.cache.Resume()
 		libraries.Cache = p.cache

@@ -9,6 +9,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/scripting/engine"
+	"github.com/lunemq/lunemq/scripting/lua/lualib"
 )
 
 // tenantLimits gives tenants fair shares of the limits that all calls and timers have together. Safe for concurrent use.
@@ -30,12 +31,32 @@ func checkpointPool(host *broker.Host) fair.Pool {
 	return host.TenantsOf(host.Ledger().Pool(ledger.Budget{Name: "script_checkpoints", Resource: ledger.Memory, Separate: true}))
 }
 
-// fetchPool returns the pool for batches of documents whose size is not known yet. It does not count towards a tenant's max_memory, because
-// most batches are far smaller than their reservation.
-func fetchPool(host *broker.Host) fair.Pool {
-	budget := *host.MemoryPool("script_fetches", 8).Budget()
+// A tenant gets one connection to an SQL database for each connectionBytes of memory_limit, and at least minConnections.
+const connectionBytes, minConnections = 80 << 20, 3
+
+// limitDatabases limits the memory that drivers allocate for tenants before a call can be charged with it.
+func limitDatabases(host *broker.Host, databases map[string]lualib.Database) {
+	// Fetches do not count towards a tenant's max_memory, because most batches are far smaller than their reservation.
+	const divisor = 8
+	budget := *host.MemoryPool("script_fetches", divisor).Budget()
 	budget.Separate = true
-	return host.TenantsOf(host.Ledger().Pool(budget))
+	fetches := host.Ledger().Pool(budget)
+	connections := func() int {
+		if limit := divisor * fetches.Capacity(); limit > 0 {
+			return max(minConnections, int(limit/connectionBytes))
+		}
+		return math.MaxInt
+	}
+	for _, d := range databases {
+		switch d := d.(type) {
+		case interface {
+			ChargeTo(batches, fetches fair.Pool)
+		}:
+			d.ChargeTo(host.TenantPool("script_cursors", 8), host.TenantsOf(fetches))
+		case interface{ LimitTenants(connections func() int) }:
+			d.LimitTenants(connections)
+		}
+	}
 }
 
 // timerPool returns the pool for pending timers.

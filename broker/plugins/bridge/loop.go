@@ -149,7 +149,7 @@ func (b *bridge) handleIDAnswer(p *packet.Publish) bool {
 	if p.Topic != idQueryPrefix+b.set.brokerID {
 		return false
 	}
-	b.setPeer(string(p.Payload))
+	b.setPeer(string(p.Payload[:min(len(p.Payload), maxBrokerID)])) // each message gets a copy
 	return true
 }
 

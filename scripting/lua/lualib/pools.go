@@ -14,6 +14,9 @@ import (
 // Pools has the connection pools of one library by name. O has the options of a pool, and C is its
 // client. The zero value is ready for use. Safe for concurrent use.
 type Pools[O comparable, C interface{ Close() }] struct {
+	// MaxShare, if set, returns the most connections of a pool that a tenant gets whatever its size. Set it before the first use.
+	MaxShare func() int
+
 	mu     sync.Mutex // no other lock is taken while it is held
 	all    map[string]*pool[O, C]
 	closed bool
@@ -80,10 +83,14 @@ func (p *Pools[O, C]) Use(ctx context.Context, name string) (client C, release f
 	if tenant == "" {
 		return one.client, drop, nil
 	}
-	leave, err := one.tenants.TakeForRequest(ctx, tenant, one.share)
+	share := one.share
+	if p.MaxShare != nil {
+		share = min(share, p.MaxShare())
+	}
+	leave, err := one.tenants.TakeForRequest(ctx, tenant, share)
 	if err != nil {
 		drop()
-		return client, nil, fmt.Errorf("waiting for one of the tenant's %d connections of the pool %q: %w", one.share, clip(name), err)
+		return client, nil, fmt.Errorf("waiting for one of the tenant's %d connections of the pool %q: %w", share, clip(name), err)
 	}
 	return one.client, func() {
 		if deadline, ok := ctx.Deadline(); ok && ctx.Err() == context.Canceled { // the server may still be working

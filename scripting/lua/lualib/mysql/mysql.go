@@ -60,6 +60,9 @@ func (d *Database) Update(next lualib.Database) (changed bool) {
 	return d.config.Update(&next.(*Database).config)
 }
 
+// LimitTenants sets lualib.Pools.MaxShare. The driver allocates up to 16 MB for a row before that can be metered.
+func (d *Database) LimitTenants(connections func() int) { d.pools.MaxShare = connections }
+
 // Close implements lualib.Database.
 func (d *Database) Close() { d.pools.Close() }
 
