@@ -215,6 +215,16 @@ func (s *Server) limitGrowth(m *mqtt.Message, mod *hook.PublishResult) (_ *hook.
 	return &paced, nil
 }
 
+// admitsCopy is limitGrowth for a message that a script or other plugin has made, and that cannot wait.
+func (s *Server) admitsCopy(now time.Time, m *mqtt.Message) bool {
+	_, limit := s.Pressure.Memory()
+	if limit <= 0 || m.Size() < minPacedCopy || s.Tenants.Of(m.Mountpoint) == nil {
+		return true
+	}
+	_, ok := s.Tenants.Pacer(m.Mountpoint).PaceGrowth(now, m.Size(), limit)
+	return ok
+}
+
 // inputCharge is what a connection has added to the ParkedInput of an account.
 type inputCharge struct {
 	account *tenancy.Account // nil = nothing

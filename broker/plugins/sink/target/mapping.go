@@ -131,7 +131,7 @@ func (m *Mapping) Append(list []*Record, r *Record, hooked []map[string]any, lim
 		if err := m.choose(r); err != nil {
 			return list, 0, err
 		}
-		return append(list, r), size + m.repeatedBytes(r.Message.Size() + len(r.Message.Publisher.ClientID)), nil
+		return append(list, r), size + m.repeatedBytes(r.Message.Size()+len(r.Message.Publisher.ClientID)), nil
 	}
 	if r.shared == nil {
 		r.shared = new(shared)
