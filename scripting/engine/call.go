@@ -83,7 +83,7 @@ func (v *version) begin(ctx context.Context, in *instance, by resources.Caller) 
 			ctx = lualib.WithMountpoint(ctx, mountpoint)
 		}
 	}
-	if v.onWorkers.Load() { // hundreds of calls may compute at once, and every other goroutine would wait for each of them
+	if v.onWorkers.Load() || by.Tenant && v.pool.crowded() { // hundreds of calls may compute at once, and every other goroutine would wait for each of them
 		limits.Slice = v.engine.commonSlice
 		if slice := v.engine.deps.TimeSlice; by.Tenant && slice != nil {
 			limits.Slice = slice(mountpoint)
@@ -95,7 +95,8 @@ func (v *version) begin(ctx context.Context, in *instance, by resources.Caller) 
 
 // take gets a state, or sets c.err.
 func (c *call) take(waiter *hook.Client) {
-	from, shares := c.version.poolFor(c.slot), c.client.Mountpoint != "" && c.version.onWorkers.Load()
+	from := c.version.poolFor(c.slot)
+	shares := c.client.Mountpoint != "" && (c.version.onWorkers.Load() || from.crowded())
 	apart := from.neverBlocks && c.client.Mountpoint != "" && from.hasTimers() // see fit
 	if !shares && !apart {
 		c.in = from.ready()

@@ -1,6 +1,9 @@
 package lualib
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestJSON_RoundTrip(t *testing.T) {
 	r := newRig(t)
@@ -50,4 +53,13 @@ func TestJSON_Get(t *testing.T) {
 json.get("{}", "a..b") -- invalid path
 local s = ("x"):rep(1e6) for i = 1, 1000 do json.get(s, "0") end -- instructions
 `)
+}
+
+func TestNumberSteps(t *testing.T) {
+	for text, want := range map[string]int{"0": 0, "-12345.678901234567": 0, "1e3": 12, "5e-324": 1296, "1.5E+0300": 1200, "1e-99999999": 4800,
+		"0." + strings.Repeat("0", 322): 1200} {
+		if got := numberSteps(text); got != want {
+			t.Errorf("%.20s costs %d instructions, want %d", text, got, want)
+		}
+	}
 }

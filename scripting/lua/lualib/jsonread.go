@@ -3,6 +3,7 @@ package lualib
 import (
 	"errors"
 	"math"
+	"strconv"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -169,6 +170,21 @@ func (r *jsonReader) string(text string) lua.LValue {
 	return lua.LString(strings.Clone(text))
 }
 
+// numberSteps returns the further instructions that the conversion of a JSON number may cost. One with a large exponent or many
+// digits can take a thousand times as long as others.
+func numberSteps(text string) int {
+	const usualLength, mostDigits = 24, 1200
+	digits := max(0, len(text)-usualLength)
+	for i := len(text) - 1; i > 0 && text[i] != '.'; i-- {
+		if text[i] == 'e' || text[i] == 'E' {
+			exponent, _ := strconv.ParseInt(text[i+1:], 10, 16) // the nearest if it is out of range
+			digits += int(max(exponent, -exponent))
+			break
+		}
+	}
+	return 4 * min(digits, mostDigits)
+}
+
 func (r *jsonReader) scalar(token jsonpath.Value) (lua.LValue, error) {
 	switch token.Kind {
 	case jsonpath.String:
@@ -181,6 +197,9 @@ func (r *jsonReader) scalar(token jsonpath.Value) (lua.LValue, error) {
 		}
 		return lua.LNil, nil
 	case jsonpath.Number:
+		if steps := numberSteps(token.Raw); steps > 0 {
+			r.state.Spend(r.L, steps)
+		}
 		f, ok := token.Float()
 		if !ok {
 			return nil, errJSONRange

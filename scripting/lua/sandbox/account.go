@@ -119,6 +119,9 @@ const quantum = 64
 // turn is the number of instructions between two waits for Limits.Slice. They take a fraction of a millisecond.
 const turn = 256 * quantum
 
+// longTurn ends a turn earlier if its instructions are slow, such as calls of libraries with unusual input.
+const longTurn = time.Millisecond
+
 // account is the budget of the current call. gopher-lua calls Done before each instruction, which
 // counts it. After a breach Done returns a closed channel, so that this and every later instruction
 // raises an error. A pcall therefore cannot continue the script. Owned by the caller of the State.
@@ -128,19 +131,20 @@ const turn = 256 * quantum
 type account struct {
 	context.Context // of the caller; libraries that wait use it
 
-	step     int64                       // remaining instructions of the quantum; negative after a breach
-	left     int64                       // remaining instructions after the quantum
-	memory   int64                       // remaining bytes
-	mark     int64                       // value of memory below which more shared memory must be reserved
-	granted  int64                       // reserved bytes of the shared memory
-	fresh    int64                       // bytes charged since the last instruction: a library may hold them where held does not look
-	pinned   int64                       // bytes that libraries hold beyond an instruction
-	refunded int64                       // bytes of all refunds
-	held     func() (bytes, steps int64) // State.held
-	deadline time.Time                   // zero until the first check of the time: most calls end before it
-	breach   Breach
-	limits   Limits
-	closed   chan struct{} // always closed
+	step      int64                       // remaining instructions of the quantum; negative after a breach
+	left      int64                       // remaining instructions after the quantum
+	memory    int64                       // remaining bytes
+	mark      int64                       // value of memory below which more shared memory must be reserved
+	granted   int64                       // reserved bytes of the shared memory
+	fresh     int64                       // bytes charged since the last instruction: a library may hold them where held does not look
+	pinned    int64                       // bytes that libraries hold beyond an instruction
+	refunded  int64                       // bytes of all refunds
+	held      func() (bytes, steps int64) // State.held
+	deadline  time.Time                   // zero until the first check of the time: most calls end before it
+	turnBegan time.Time                   // zero until the first check with a Limits.Slice
+	breach    Breach
+	limits    Limits
+	closed    chan struct{} // always closed
 }
 
 func newAccount() *account {
@@ -169,7 +173,7 @@ func (m *Memory) free() int64 {
 func (a *account) start(ctx context.Context, l Limits) {
 	a.release()
 	a.Context, a.limits, a.breach = ctx, l, NoBreach
-	a.step, a.left, a.deadline = quantum, l.Instructions, time.Time{}
+	a.step, a.left, a.deadline, a.turnBegan = quantum, l.Instructions, time.Time{}, time.Time{}
 	a.fresh, a.pinned, a.refunded = 0, 0, 0
 	if l.Instructions == 0 {
 		a.left = 1 << 62
@@ -215,12 +219,22 @@ func (a *account) Done() <-chan struct{} {
 	return a.checkLimits()
 }
 
+// takeTurn waits for Limits.Slice if the turn of the call has ended.
+func (a *account) takeTurn() {
+	if a.turnBegan.IsZero() {
+		a.turnBegan = time.Now()
+	} else if (a.limits.Instructions-a.left)&(turn-1) == 0 || time.Since(a.turnBegan) >= longTurn {
+		a.limits.Slice.Wait(nil)
+		a.turnBegan = time.Now()
+	}
+}
+
 // checkLimits checks all limits. It is called once for each quantum.
 func (a *account) checkLimits() <-chan struct{} {
 	if a.breach == NoBreach {
 		a.left -= quantum
-		if a.limits.Slice != nil && (a.limits.Instructions-a.left)&(turn-1) == 0 {
-			a.limits.Slice.Wait(nil)
+		if a.limits.Slice != nil {
+			a.takeTurn()
 		}
 		switch {
 		case a.left < 0:
