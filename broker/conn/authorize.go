@@ -456,7 +456,7 @@ func (s *Server) askPublish(ctx context.Context, chain *hook.Chain,
 			return *refusal, nil
 		}
 	}
-	mod, refusal := s.limitGrowth(q.Message, mod)
+	mod, refusal := s.limitGrowth(q, mod)
 	if refusal != nil {
 		return *refusal, nil
 	}

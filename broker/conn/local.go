@@ -480,6 +480,8 @@ func (c *Local) refusePublish(m *mqtt.Message, v hook.Verdict) error {
 	switch {
 	case c.srv.reserved(m):
 		return &Refusal{Cause: Forbidden, Text: reservedTopic.Reason}
+	case v.Outage == hook.MemoryOutage:
+		return &Refusal{Cause: Unavailable, Text: v.Reason}
 	case failed(&v):
 		return &Refusal{Cause: Unavailable, Text: "a plugin failed to authorize the message; try again"}
 	}
@@ -583,17 +585,13 @@ func NewTrusted(s *Server, name string) *Trusted {
 // Publish routes a message without blocking. Like a client that has read CONNACK, it lowers the QoS to
 // max_qos and clears RETAIN if retain_available is off. It returns a *Refusal for a message above the
 // limits on size and topic depth, and for one of QoS 1 or 2 while its tenant's commits are far behind, sooner with many receivers.
-// With RETAIN that gets QoS 0 instead, as by Server.LimitFanout, which applies too. Without RETAIN, a tenant's large messages are also refused
-// above the rate of tenancy.Pacer.PaceGrowth. The caller must not change m afterwards.
+// With RETAIN that gets QoS 0 instead, as by Server.LimitFanout, which applies too. The caller must not change m afterwards.
 func (t *Trusted) Publish(now time.Time, m *mqtt.Message) error {
 	m.Owner = mqtt.Principal{} // m may be derived from the message of a client
 	if err := t.prepare(m); err != nil {
 		return err
 	}
 	s := t.endpoint.srv
-	if !m.Retain && !s.admitsCopy(now, m) {
-		return t.refuse(m, errTooFast)
-	}
 	if a := s.Tenants.Of(m.Mountpoint); a != nil && m.QoS > mqtt.AtMostOnce {
 		var scratch router.Batch
 		switch {
@@ -602,7 +600,10 @@ func (t *Trusted) Publish(now time.Time, m *mqtt.Message) error {
 		case m.Retain: // the old value would stay
 			s.lowerQoS(m, errBehind)
 		default:
-			return t.refuse(m, errBehind)
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			t.endpoint.noteUnstored(m, errBehind)
+			return unstored(errBehind)
 		}
 	}
 	s.Inject(now, nil, m, nil)
@@ -613,8 +614,6 @@ func (t *Trusted) Publish(now time.Time, m *mqtt.Message) error {
 const maxTrustedBacklog = 3 * tenancy.MaxCommitLoad
 
 var errBehind = errors.New("conn: too many earlier messages of the tenant are not stored yet: publish less often, or with QoS 0")
-
-var errTooFast = errors.New("conn: large messages for the tenant are published faster than memory_limit permits: publish less often, or raise the limit")
 
 // busyPause is the time between two checks of a busy store.
 const busyPause = 2 * time.Millisecond
@@ -663,17 +662,12 @@ func (t *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done fu
 		}
 	}
 	if err != nil {
-		return t.refuse(m, err)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.endpoint.noteUnstored(m, err)
+		return unstored(err)
 	}
 	return nil
-}
-
-// refuse counts and logs a refused message, and returns the error for the caller.
-func (t *Trusted) refuse(m *mqtt.Message, cause error) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.endpoint.noteUnstored(m, cause)
-	return unstored(cause)
 }
 
 // prepare applies the limits to a message, and accounts for it.

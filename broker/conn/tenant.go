@@ -189,8 +189,10 @@ func (s *Server) awaitCopy(ctx context.Context, d *hook.Deliver) bool {
 }
 
 // limitGrowth applies the limits of a tenant's input to what hooks add to a message. It returns a refusal, or mod with the pause of the client.
-func (s *Server) limitGrowth(m *mqtt.Message, mod *hook.PublishResult) (_ *hook.PublishResult, refusal *hook.Verdict) {
-	if mod.Topic == nil && mod.Payload == nil && mod.Properties == nil || s.Tenants.Of(m.Mountpoint) == nil {
+// A will is exempt: its session is charged with it, and it is authorized again after it has been enlarged.
+func (s *Server) limitGrowth(q *hook.Publish, mod *hook.PublishResult) (_ *hook.PublishResult, refusal *hook.Verdict) {
+	m := q.Message
+	if q.Will || mod.Topic == nil && mod.Payload == nil && mod.Properties == nil || s.Tenants.Of(m.Mountpoint) == nil {
 		return mod, nil
 	}
 	now, changed := time.Now(), *m
@@ -200,7 +202,7 @@ func (s *Server) limitGrowth(m *mqtt.Message, mod *hook.PublishResult) (_ *hook.
 	if grown <= minPacedInput || limit <= 0 {
 		return mod, nil
 	}
-	if most := s.TenantMessageSize(m.Mountpoint); int64(changed.Size()) > 2*most {
+	if most := s.TenantMessageSize(m.Mountpoint); int64(changed.Size()) > 2*max(most, int64(m.Size())) { // an in-process client may send more
 		return nil, &hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, Reason: fmt.Sprintf(
 			"a hook has enlarged the message to %d bytes, more than twice the %d that follow from memory_limit for a tenant", changed.Size(), most)}
 	}
@@ -213,16 +215,6 @@ func (s *Server) limitGrowth(m *mqtt.Message, mod *hook.PublishResult) (_ *hook.
 	paced := *mod // it may be cached
 	paced.Throttle = max(paced.Throttle, wait)
 	return &paced, nil
-}
-
-// admitsCopy is limitGrowth for a message that a script or other plugin has made, and that cannot wait.
-func (s *Server) admitsCopy(now time.Time, m *mqtt.Message) bool {
-	_, limit := s.Pressure.Memory()
-	if limit <= 0 || m.Size() < minPacedCopy || s.Tenants.Of(m.Mountpoint) == nil {
-		return true
-	}
-	_, ok := s.Tenants.Pacer(m.Mountpoint).PaceGrowth(now, m.Size(), limit)
-	return ok
 }
 
 // inputCharge is what a connection has added to the ParkedInput of an account.

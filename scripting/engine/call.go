@@ -49,6 +49,7 @@ type about struct {
 	client mqtt.SessionKey
 	topic  string       // of the message
 	waiter *hook.Client // if the answer is of no use once its connection has ended
+	large  bool         // the payload exceeds largePayload, so the call is on a worker even if the script is not known to be slow
 }
 
 // begin takes a state of a script for the call c. It returns false if the script does not have the hook at this
@@ -60,19 +61,19 @@ func (st stage) begin(c *call, ctx context.Context, s *Script, k slot, a *about)
 			return false
 		}
 		*c = call{ctx: ctx, engine: st.engine, script: s, version: v, slot: k, client: a.client, began: time.Now()}
-		c.take(a.waiter)
+		c.take(a)
 		if c.err == errRetired {
 			continue
 		}
 		if c.err == nil {
-			v.begin(ctx, c.in, resources.Caller{Mountpoint: a.client.Mountpoint})
+			v.begin(ctx, c.in, resources.Caller{Mountpoint: a.client.Mountpoint}, a.large)
 		}
 		return true
 	}
 }
 
-// begin prepares a state for a call.
-func (v *version) begin(ctx context.Context, in *instance, by resources.Caller) {
+// begin prepares a state for a call. large is that of about.
+func (v *version) begin(ctx context.Context, in *instance, by resources.Caller, large bool) {
 	mountpoint, limits := by.Mountpoint, v.withSharedMemory(v.cfg.Load().limits())
 	if mountpoint != "" {
 		share := v.engine.deps.Calls.Hold(mountpoint)
@@ -83,7 +84,7 @@ func (v *version) begin(ctx context.Context, in *instance, by resources.Caller) 
 			ctx = lualib.WithMountpoint(ctx, mountpoint)
 		}
 	}
-	if v.onWorkers.Load() || by.Tenant && v.pool.crowded() { // hundreds of calls may compute at once, and every other goroutine would wait for each of them
+	if v.onWorkers.Load() || by.Tenant && large { // hundreds of calls may compute at once, and every other goroutine would wait for each of them
 		limits.Slice = v.engine.commonSlice
 		if slice := v.engine.deps.TimeSlice; by.Tenant && slice != nil {
 			limits.Slice = slice(mountpoint)
@@ -94,9 +95,9 @@ func (v *version) begin(ctx context.Context, in *instance, by resources.Caller) 
 }
 
 // take gets a state, or sets c.err.
-func (c *call) take(waiter *hook.Client) {
+func (c *call) take(a *about) {
 	from := c.version.poolFor(c.slot)
-	shares := c.client.Mountpoint != "" && (c.version.onWorkers.Load() || from.crowded())
+	shares := c.client.Mountpoint != "" && (a.large || c.version.onWorkers.Load())
 	apart := from.neverBlocks && c.client.Mountpoint != "" && from.hasTimers() // see fit
 	if !shares && !apart {
 		c.in = from.ready()
@@ -107,7 +108,7 @@ func (c *call) take(waiter *hook.Client) {
 	tenant, timeout := fair.Tenant(c.engine.deps.Notifications.Hold(c.client.Mountpoint)), c.version.cfg.Load().Timeout
 	ctx := context.Background()
 	if tenant != "" {
-		ctx = waiter.WaitContext(ctx)
+		ctx = a.waiter.WaitContext(ctx)
 	}
 	if shares && tenant != "" {
 		c.in, c.release, c.err = from.takeShare(ctx, tenant, timeout)

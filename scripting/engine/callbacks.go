@@ -336,7 +336,7 @@ func (c *callbacks) call(name string, by resources.Caller, port *resources.Port,
 				from.countCall(by.Mountpoint, 1)
 				defer from.countCall(by.Mountpoint, -1)
 			}
-			v.begin(e.observers.ctx, in, by)
+			v.begin(e.observers.ctx, in, by, false)
 			err = in.Invoke(callback)
 			if steps := in.Steps(); steps > verySlowFactor*slowCall && from.keep { // hooks would wait for it on a loop
 				e.moveToWorkers(v, fmt.Sprintf("calls of %s execute %d instructions", name, steps))

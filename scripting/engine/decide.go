@@ -114,7 +114,8 @@ func (st stage) AuthOnPublish(ctx context.Context, p *hook.Publish) (v hook.Verd
 		}
 	}
 	answers, modified := hook.NewAnswers(p), false
-	q := question{about: about{client: p.Client.Key, topic: p.Message.Topic}, slot: slotOf(authOnPublish, p.Client), record: p.Record}
+	q := question{about: about{client: p.Client.Key, topic: p.Message.Topic, large: len(p.Message.Payload) > largePayload},
+		slot: slotOf(authOnPublish, p.Client), record: p.Record}
 	if p.Will && !p.Client.Ended() { // it is part of a login
 		q.waiter = p.Client
 	}
@@ -168,7 +169,8 @@ func (h *Hooks) OnUnsubscribe(ctx context.Context, u *hook.Unsubscribe) (hook.Ve
 // OnDeliver implements hook.OnDeliver.
 func (h *Hooks) OnDeliver(ctx context.Context, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
 	answers := hook.NewAnswers(d)
-	q := question{about: about{client: d.Client.Key, topic: d.Message.Topic, waiter: d.Client}, slot: slotOf(onDeliver, d.Client)}
+	q := question{about: about{client: d.Client.Key, topic: d.Message.Topic, waiter: d.Client, large: len(d.Message.Payload) > largePayload},
+		slot: slotOf(onDeliver, d.Client)}
 	v := h.stage().ask(h.messageContext(ctx, d.Message), &q, func(v *schema.Values) { v.OnDeliver(answers.Request()) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict {
 			q.follow(a.Deliver.Topic)

@@ -258,10 +258,6 @@ func (p *pool) create(memory *ledger.Hold) (*instance, error) {
 	return in, nil
 }
 
-// crowded reports whether there have been more calls at a time than processors. That happens before a script is known to be slow, because
-// calls for large messages are made on workers.
-func (p *pool) crowded() bool { return !p.keep && !p.neverBlocks && p.created.Load() > p.uncharged }
-
 // sizeFor returns the number of states that a tenant can count on: the maximum, or the existing ones if it has no room for another.
 func (p *pool) sizeFor(tenant string) int {
 	n := p.created.Load()

@@ -19,23 +19,11 @@ import (
 )
 
 // enlarger replaces a payload by as many megabytes as its topic says.
-type enlarger struct {
-	zeros []byte
-	host  *broker.Host
-}
+type enlarger struct{ zeros []byte }
 
-func (e *enlarger) AuthOnPublish(_ context.Context, p *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+func (e enlarger) AuthOnPublish(_ context.Context, p *hook.Publish) (hook.Verdict, *hook.PublishResult) {
 	n, _ := strconv.Atoi(p.Message.Topic)
 	return hook.Accept, &hook.PublishResult{Payload: new(e.zeros[:n<<20])}
-}
-
-func (*enlarger) Name() string               { return "enlarger" }
-func (*enlarger) Stop(context.Context) error { return nil }
-func (e *enlarger) Hooks() hook.Plugin       { return hook.Plugin{Hooks: e} }
-
-func (e *enlarger) Start(_ context.Context, host *broker.Host) error {
-	e.host = host
-	return nil
 }
 
 // emptyMachine is a pressure.Meter with plenty of everything.
@@ -49,9 +37,8 @@ func TestHookThatEnlargesMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		watch := pressure.NewWithMeter(&brokertest.Config(t, "memory_limit=1GB", "min_free_disk=0").Pressure, "", nil, emptyMachine{})
 		t.Cleanup(watch.Close)
-		plugin := &enlarger{zeros: make([]byte, 9<<20)}
 		b := brokertest.Start(t, brokertest.Options{Pressure: watch, Network: &pipes{make(chan net.Conn), make(chan struct{})},
-			Plugins: []broker.Plugin{tenant.Plugin(), plugin},
+			Plugins: []broker.Plugin{tenant.Plugin(), brokertest.Hooks("enlarger", enlarger{make([]byte, 9<<20)})},
 			Set:     []string{"listener.tcp.default.mountpoint=acme", "plugins.enlarger=on", "plugins.enlarger.priority=1"}})
 		says(t, b, "tenant add mountpoint=acme", "Done")
 		publish := func(c *brokertest.Client, megabytes string) mqtt.ReasonCode {
@@ -78,16 +65,6 @@ func TestHookThatEnlargesMessages(t *testing.T) {
 		}
 		if refused < 50 || refused > 90 {
 			t.Errorf("%d of 100 clients that publish at once are refused", refused)
-		}
-		<-time.After(time.Second)
-		refused = 0
-		for range 100 {
-			if plugin.host.Publish(time.Now(), &mqtt.Message{Mountpoint: "acme", Topic: "t", Payload: plugin.zeros[:4<<20]}) != nil {
-				refused++
-			}
-		}
-		if refused < 50 || refused > 90 {
-			t.Errorf("%d of 100 messages that a plugin publishes at once are refused", refused)
 		}
 	})
 }
