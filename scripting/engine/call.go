@@ -84,7 +84,9 @@ func (v *version) begin(ctx context.Context, in *instance, by resources.Caller, 
 			ctx = lualib.WithMountpoint(ctx, mountpoint)
 		}
 	}
-	if v.onWorkers.Load() || by.Tenant && large { // hundreds of calls may compute at once, and every other goroutine would wait for each of them
+	// Hundreds of calls may compute at once, and every other goroutine would wait for each of them. With only a few states, a call that
+	// waits for its turn would keep one from the others.
+	if (v.onWorkers.Load() || by.Tenant && large) && !v.pool.few() {
 		limits.Slice = v.engine.commonSlice
 		if slice := v.engine.deps.TimeSlice; by.Tenant && slice != nil {
 			limits.Slice = slice(mountpoint)

@@ -315,11 +315,40 @@ func (c *callbacks) take(port *resources.Port) (in *instance, from *pool, err er
 	return in, c.pool, err
 }
 
+// enter makes a timer that may block count in its tenant's share of the states, in each pool that may have its state. The caller must call
+// leave, also after an error.
+func (c *callbacks) enter(tenant string) (leave func(), err error) {
+	var entered []func()
+	leave = func() {
+		for _, release := range entered {
+			release()
+		}
+	}
+	if v := c.version; tenant != "" && v.onWorkers.Load() {
+		ctx, cancel := context.WithTimeout(context.Background(), v.cfg.Load().Timeout)
+		defer cancel()
+		for _, p := range slices.Compact([]*pool{v.pool, v.registerPool}) {
+			release, err := p.enter(ctx, tenant)
+			if err != nil {
+				return leave, err
+			}
+			entered = append(entered, release)
+		}
+	}
+	return leave, nil
+}
+
 // call calls the function that find returns for the instance of take, with the limits of a hook. find may return nil for no
 // call. An error has been counted and logged.
 func (c *callbacks) call(name string, by resources.Caller, port *resources.Port, find func(*instance) (any, error)) error {
 	e, v, began := c.version.engine, c.version, time.Now()
-	in, from, err := c.take(port)
+	var in *instance
+	var from *pool
+	leave, err := c.enter(by.TenantName())
+	defer leave()
+	if err == nil {
+		in, from, err = c.take(port)
+	}
 	if err == errGone || err == errRetired { // the timer has gone with its state or its version
 		return nil
 	}
@@ -332,10 +361,6 @@ func (c *callbacks) call(name string, by resources.Caller, port *resources.Port,
 				return nil
 			}
 		} else {
-			if by.Tenant {
-				from.countCall(by.Mountpoint, 1)
-				defer from.countCall(by.Mountpoint, -1)
-			}
 			v.begin(e.observers.ctx, in, by, false)
 			err = in.Invoke(callback)
 			if steps := in.Steps(); steps > verySlowFactor*slowCall && from.keep { // hooks would wait for it on a loop

@@ -66,7 +66,7 @@ type pool struct {
 	mu        sync.Mutex
 	queue     []chan *instance
 	creations map[string]int // charged states, by tenant
-	calls     map[string]int // of takeShare and of timers in progress, by tenant
+	calls     map[string]int // that have entered, by tenant
 }
 
 func newPool(size, waiting int, grow func() (*instance, error)) *pool {
@@ -258,6 +258,9 @@ func (p *pool) create(memory *ledger.Hold) (*instance, error) {
 	return in, nil
 }
 
+// few reports whether the script has a fixed number of states, of which about all can compute at once.
+func (p *pool) few() bool { return p.keep && int64(len(p.free)) <= p.uncharged }
+
 // sizeFor returns the number of states that a tenant can count on: the maximum, or the existing ones if it has no room for another.
 func (p *pool) sizeFor(tenant string) int {
 	n := p.created.Load()
@@ -295,24 +298,31 @@ func (p *pool) takeShare(ctx context.Context, tenant string, timeout time.Durati
 	deadline := time.Now().Add(timeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	share := max(1, p.sizeFor(tenant)*3/4)
-	if p.neverBlocks {
-		share = min(share, runtime.GOMAXPROCS(0))
-	}
-	leave, err := p.holders.Take(ctx, tenant, share)
-	if err != nil {
-		return nil, nil, errTimeout
-	}
-	p.countCall(tenant, 1)
-	release = func() {
-		p.countCall(tenant, -1)
-		leave()
+	if release, err = p.enter(ctx, tenant); err != nil {
+		return nil, nil, err
 	}
 	if in, err = p.takeInTurn(ctx, tenant, time.Until(deadline)); err != nil {
 		release()
 		return nil, nil, err
 	}
 	return in, release, nil
+}
+
+// enter waits until a tenant may hold one more state. It returns errTimeout if ctx ends first. Otherwise the caller must call release.
+func (p *pool) enter(ctx context.Context, tenant string) (release func(), err error) {
+	share := max(1, p.sizeFor(tenant)*3/4)
+	if p.neverBlocks {
+		share = min(share, runtime.GOMAXPROCS(0))
+	}
+	leave, err := p.holders.Take(ctx, tenant, share)
+	if err != nil {
+		return nil, errTimeout
+	}
+	p.countCall(tenant, 1)
+	return func() {
+		p.countCall(tenant, -1)
+		leave()
+	}, nil
 }
 
 func (p *pool) countCall(tenant string, n int) {

@@ -100,6 +100,25 @@ func TestBackground_BlockedTenantDelaysNoOther(t *testing.T) {
 	r.logged(r.notifyMany("beta")...)
 }
 
+func TestBackground_TimerCountsInTheShareOfItsTenant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := &version{pool: newPool(2, 10, newPortOnly)}
+		v.registerPool = v.pool
+		v.cfg.Store(&Config{Timeout: time.Second})
+		v.onWorkers.Store(true)
+		leave, err := (&callbacks{version: v}).enter("acme")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer leave()
+		for tenant, want := range map[string]error{"acme": errTimeout, "beta": nil} {
+			if _, _, err := v.pool.takeShare(t.Context(), tenant, time.Second); err != want {
+				t.Errorf("a hook of %s beside the timer: %v", tenant, err)
+			}
+		}
+	})
+}
+
 func TestBackground_LeavesStatesForDecidingHooks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, s, v := new(core), new(Script), &version{pool: newPool(64, 0, nil)}
