@@ -2,9 +2,12 @@ package tenant_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +16,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
@@ -33,14 +37,45 @@ func (emptyMachine) MemoryUsed() int64                              { return 0 }
 func (emptyMachine) MemoryTotal() int64                             { return 1 << 40 }
 func (emptyMachine) DiskSpace(string) (free, size int64, err error) { return 1 << 40, 1 << 40, nil }
 
+// startEnlarger starts a broker with 1 GB, the tenant acme and an enlarger.
+func startEnlarger(t *testing.T, set ...string) *brokertest.Broker {
+	t.Helper()
+	watch := pressure.NewWithMeter(&brokertest.Config(t, "memory_limit=1GB", "min_free_disk=0").Pressure, "", nil, emptyMachine{})
+	t.Cleanup(watch.Close)
+	b := brokertest.Start(t, brokertest.Options{Pressure: watch, Network: &pipes{make(chan net.Conn), make(chan struct{})},
+		Plugins: []broker.Plugin{tenant.Plugin(), brokertest.Hooks("enlarger", enlarger{make([]byte, 9<<20)})},
+		Set:     append(set, "listener.tcp.default.mountpoint=acme", "plugins.enlarger=on", "plugins.enlarger.priority=1")})
+	says(t, b, "tenant add mountpoint=acme", "Done")
+	return b
+}
+
+// TestQuotaIsNeverAcknowledged: the settings that acknowledge unauthorized messages do not apply to a tenant's limits.
+func TestQuotaIsNeverAcknowledged(t *testing.T) {
+	for name, p := range map[string]packet.Publish{
+		"enlarged":       {Topic: "9"},
+		"retained topic": {Topic: strings.Repeat("x", tenancy.MaxKey+1), Retain: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := startEnlarger(t, "disconnect_on_unauthorized_publish_v311=off")
+				for _, v := range []mqtt.Version{mqtt.V31, mqtt.V311} {
+					for _, qos := range []mqtt.QoS{mqtt.AtLeastOnce, mqtt.ExactlyOnce} {
+						c, _ := b.Connect(packet.Connect{Version: v, ClientID: "c", CleanStart: true})
+						p.QoS, p.PacketID = qos, 1
+						c.Send(&p)
+						if answer, err := c.Receive(); !errors.Is(err, io.EOF) {
+							t.Errorf("MQTT %v, QoS %d: got %v, %v instead of a closed connection", v, qos, answer, err)
+						}
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestHookThatEnlargesMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		watch := pressure.NewWithMeter(&brokertest.Config(t, "memory_limit=1GB", "min_free_disk=0").Pressure, "", nil, emptyMachine{})
-		t.Cleanup(watch.Close)
-		b := brokertest.Start(t, brokertest.Options{Pressure: watch, Network: &pipes{make(chan net.Conn), make(chan struct{})},
-			Plugins: []broker.Plugin{tenant.Plugin(), brokertest.Hooks("enlarger", enlarger{make([]byte, 9<<20)})},
-			Set:     []string{"listener.tcp.default.mountpoint=acme", "plugins.enlarger=on", "plugins.enlarger.priority=1"}})
-		says(t, b, "tenant add mountpoint=acme", "Done")
+		b := startEnlarger(t)
 		publish := func(c *brokertest.Client, megabytes string) mqtt.ReasonCode {
 			return c.Publish(packet.Publish{Topic: megabytes, QoS: 1})
 		}

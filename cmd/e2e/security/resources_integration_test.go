@@ -1041,20 +1041,7 @@ var floods = []resource{
 	}},
 	{name: "long script calls", outside: true, script: `hooks = {auth_on_publish = function(m) if m.topic == "trim" then m.payload:gsub("%s+$", "") end end}`,
 		exhaust: func(x *tenant) bool {
-			payload, end := []byte(strings.Repeat(" ", 1500)+"x"), time.Now().Add(15*time.Second)
-			var clients []peer
-			for range 600 {
-				clients = append(clients, x.client())
-			}
-			var all sync.WaitGroup
-			for _, c := range clients {
-				all.Go(func() {
-					for time.Now().Before(end) {
-						_ = c.publish("trim", payload, false) // it may time out
-					}
-				})
-			}
-			all.Wait()
+			x.publishFor(15*time.Second, []byte(strings.Repeat(" ", 1500)+"x"), slices.Repeat([]string{"trim"}, 600))
 			return true
 		}, set: []string{"script.max_states=600"}},
 	{name: "script calls", script: `hooks = {auth_on_publish = function(m) if m.topic == "json" then json.decode(m.payload) end end}`,
@@ -1204,7 +1191,7 @@ var floods = []resource{
 }
 
 func TestAcceptance_ResourceFloods(t *testing.T) {
-	for _, r := range floods {
+	for _, r := range slices.Concat(floods, scriptFloods) {
 		r.patience = 10 * time.Second
 		t.Run(r.name, func(t *testing.T) { r.run(t, 256<<20) })
 		if r.outside {
@@ -1244,11 +1231,7 @@ func (r resource) run(t *testing.T, minFree int64) {
 			stream.@.topic=stream/+ stream.@.mountpoint=@ queue.@.topic=jobs/+ queue.@.mountpoint=@`, "@", name))...)
 	}
 	if r.script != "" {
-		scripts := t.TempDir()
-		if err := os.WriteFile(filepath.Join(scripts, "s.lua"), []byte(r.script), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		set = append(set, "plugins.lua=on", "script.script_dir="+scripts)
+		set = append(set, luaScripts(t, r.script)...)
 	}
 	set = append(set, r.set...)
 	if r.start != nil {

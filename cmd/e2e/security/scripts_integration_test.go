@@ -1,0 +1,124 @@
+//go:build integration && linux
+
+package security
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+)
+
+// luaScripts writes scripts to a new directory, and returns the settings that load them.
+func luaScripts(t *testing.T, sources ...string) []string {
+	dir := t.TempDir()
+	for i, source := range sources {
+		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("s%d.lua", i)), []byte(source), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return []string{"plugins.lua=on", "script.script_dir=" + dir}
+}
+
+// storesLabel begins a script. remember stores a payload for the topic label, and label returns that of a message's mountpoint.
+const storesLabel = `kv.ensure_table({name = "labels"})
+	local function remember(m) if m.topic == "label" then kv.insert("labels", {[m.mountpoint] = m.payload}) end end
+	local function label(m) return kv.lookup("labels", m.mountpoint)[1] or "" end
+`
+
+// validatesJSON is a script that decodes the messages of the topic json.
+const validatesJSON = `hooks = {auth_on_publish = function(m) if m.topic == "json" and not json.decode(m.payload) then return false end end}`
+
+// subnormals is JSON whose numbers take about a thousand times as long to parse as ordinary ones.
+var subnormals = []byte("[" + strings.Repeat("5e-324,", 7000) + "0]")
+
+// scriptFloods are the floods in which a tenant makes the operator's scripts produce much data, or compute for long.
+var scriptFloods = []resource{
+	{name: "messages that auth_on_publish enlarges", script: storesLabel + `hooks = {on_publish = remember,
+		auth_on_publish = function(m) if m.topic:sub(1, 4) == "big/" then return {payload = label(m) .. m.payload} end end}`,
+		exhaust: (*tenant).amplify},
+	{name: "messages that on_deliver enlarges", script: storesLabel + `hooks = {on_publish = remember,
+		on_deliver = function(m) if m.topic:sub(1, 4) == "big/" then return {payload = label(m) .. m.payload} end end}`,
+		exhaust: (*tenant).amplify},
+	{name: "messages that a script publishes", script: storesLabel + `hooks = {on_publish = function(m)
+		remember(m)
+		if m.topic:sub(1, 4) == "big/" and #m.payload == 1 then lunemq.publish({topic = m.topic, payload = label(m) .. m.payload, qos = 1}) end
+	end}`, exhaust: (*tenant).amplify},
+	{name: "fields from on_sink", script: storesLabel + `hooks = {on_publish = remember, on_sink = function(m) return {fields = {label = label(m)}} end}`,
+		start: func(t *testing.T) []string { return liveSinks(t, 1, "topic=t", "field.label=hook") },
+		exhaust: func(x *tenant) bool {
+			const messages = 3000
+			c := x.client()
+			x.check(c.publish("label", []byte(strings.Repeat("x", 120_000)), false))
+			x.check(c.Send(slices.Repeat([]packet.Packet{&packet.Publish{Topic: "t"}}, messages)...))
+			return timetest.Until(time.Minute, func() bool { return x.counted("sink_sent") >= messages })
+		}},
+	{name: "slow JSON numbers", script: validatesJSON, exhaust: func(x *tenant) bool {
+		x.publishFor(10*time.Second, subnormals, slices.Repeat([]string{"json"}, 200))
+		return true
+	}},
+	{name: "timers of a script with two states", start: func(t *testing.T) []string {
+		return luaScripts(t, validatesJSON, `keep_state, num_states = true, 2
+			hooks = {auth_on_publish = function(m)
+				local payload = m.payload
+				if m.topic == "later" then timer.after(1, function() json.decode(payload) end) elseif m.topic == "now" then json.decode(payload) end
+			end}`)
+	}, exhaust: func(x *tenant) bool {
+		c := x.client()
+		for range 10 {
+			x.check(c.publish("later", subnormals, false))
+		}
+		x.publishFor(10*time.Second, subnormals, append(slices.Repeat([]string{"json"}, 64), slices.Repeat([]string{"now"}, 8)...))
+		return true
+	}},
+}
+
+// amplify stores a label, and publishes messages of one byte to subscribers that do not read. With the label they would take
+// twice memoryLimit. It reports whether the broker has sent enlarged messages.
+func (x *tenant) amplify() bool {
+	const subscribers, publishers, size = 100, 4, 120_000
+	x.check(x.client().publish("label", noise[:size], false))
+	for i := range subscribers {
+		x.check(x.client().subscribe(fmt.Sprint("big/", i)))
+	}
+	var burst []packet.Packet
+	for i := range 2 * memoryLimit / size / publishers {
+		burst = append(burst, &packet.Publish{Topic: fmt.Sprint("big/", i%subscribers), Payload: noise[:1], QoS: 1, PacketID: uint16(1 + i)})
+	}
+	var all sync.WaitGroup
+	for range publishers {
+		c := x.client()
+		all.Go(func() { // the publisher may be shed
+			if c.Send(burst...) == nil {
+				refused(len(burst), func(int) error { _, err := c.Receive(); return err })
+			}
+		})
+	}
+	all.Wait()
+	return timetest.Until(time.Minute, func() bool { return x.counted("bytes_sent") > subscribers*size })
+}
+
+// publishFor keeps one client for each topic publishing for some time.
+func (x *tenant) publishFor(d time.Duration, payload []byte, topics []string) {
+	var clients []peer
+	for range topics {
+		clients = append(clients, x.client())
+	}
+	var all sync.WaitGroup
+	end := time.Now().Add(d)
+	for i, c := range clients {
+		all.Go(func() {
+			for time.Now().Before(end) {
+				_ = c.publish(topics[i], payload, false) // it may time out
+			}
+		})
+	}
+	all.Wait()
+}
