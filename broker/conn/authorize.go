@@ -334,24 +334,6 @@ func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, 
 	return will, v, mod
 }
 
-// MayDeliver decides whether a client gets a message. as replaces the message, unless it is nil. It may wait if pacesCopy.
-func (s *Server) MayDeliver(ctx context.Context, chain *hook.Chain,
-	d *hook.Deliver) (v hook.Verdict, as *mqtt.Message) {
-	if pacesCopy(chain, d.Message) && !s.awaitCopy(ctx, d) {
-		return hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: "the client has left"}, nil
-	}
-	v, r := chain.OnDeliver(ctx, d)
-	if v.Decision == hook.Deny || r == nil || *r == (hook.DeliverResult{}) {
-		return v, nil
-	}
-	if err := s.validTopic(r.Topic); err != nil {
-		return hook.Verdict{Decision: hook.Deny, Reason: err.Error(), File: v.File, Line: v.Line}, nil
-	}
-	as = r.Applied(d.Message)
-	s.Pressure.AddReceived(as.Size())
-	return v, as
-}
-
 // special reports whether the topic name of a message begins with "$".
 func special(m *mqtt.Message) bool { return strings.HasPrefix(m.Topic, "$") }
 

@@ -116,6 +116,9 @@ func (fs *feedings) bytes() (n int) {
 			}
 			for _, o := range f.waiting {
 				n += 2 * o.message.Message.Size()
+				if as := o.verdict.Message; as != nil {
+					n += as.Size()
+				}
 			}
 		}
 	}
@@ -467,14 +470,37 @@ func (c *Conn) pullFeed(f *feeding, r FeedReader) {
 			}
 			return
 		}
-		size := len(page)
-		if size > 0 && !page[0].Deadline.IsZero() && c.listener.Chain().HasOnDeliver() {
-			size = 1 // so that a slow call does not keep the messages before it
+		c.offerPage(f, r, page, qos)
+	}
+}
+
+// maxReplaced is how many bytes on_deliver may return for a page before the client must take them. The feed has reserved only the originals.
+const maxReplaced = 64 << 10
+
+// offerPage asks on_deliver about the messages of a page, and offers them.
+func (c *Conn) offerPage(f *feeding, r FeedReader, page []FeedMessage, qos mqtt.QoS) {
+	for budget := maxReplaced; ; {
+		part := page
+		if len(page) > 0 && !page[0].Deadline.IsZero() && c.listener.Chain().HasOnDeliver() {
+			part = page[:1] // so that a slow call does not keep the messages before it
 		}
-		c.offerFed(f, r, c.decideFed(f.ctx, page[:size], qos))
-		for i := size; i < len(page); i++ {
-			c.offerFed(f, r, c.decideFed(f.ctx, page[i:i+1], qos))
+		offers := c.decideFed(f.ctx, part, qos, &budget)
+		page = page[len(offers):]
+		c.offerFed(f, r, offers)
+		if len(page) == 0 {
+			return
 		}
+		if budget > 0 {
+			continue
+		}
+		if room, _ := c.awaitFeedRoom(f); room == 0 {
+			defer c.unlock(c.lock())
+			for _, m := range page {
+				r.Done(m, FeedResult{Outcome: FeedUnsent})
+			}
+			return
+		}
+		budget = maxReplaced
 	}
 }
 
@@ -518,11 +544,12 @@ func (c *Conn) awaitFeedRoom(f *feeding) (room int, qos mqtt.QoS) {
 	}
 }
 
-// decideFed asks on_deliver about the messages of a page.
-func (c *Conn) decideFed(ctx context.Context, page []FeedMessage, qos mqtt.QoS) []fedOffer {
-	offers, chain, bytes := make([]fedOffer, len(page)), c.listener.Chain(), 0
-	for i, m := range page {
-		offers[i].message, bytes = m, bytes+m.Message.Size()
+// decideFed asks on_deliver about the first messages of a page. It subtracts the bytes of their replacements from budget, and stops when none is left.
+func (c *Conn) decideFed(ctx context.Context, page []FeedMessage, qos mqtt.QoS, budget *int) []fedOffer {
+	offers, chain, bytes := make([]fedOffer, 0, len(page)), c.listener.Chain(), 0
+	for i := 0; i < len(page) && *budget > 0; i++ {
+		m := page[i]
+		offers, bytes = append(offers, fedOffer{message: m}), bytes+m.Message.Size()
 		if !chain.HasOnDeliver() || !chain.DecidesDelivery(m.Message.Topic) || ctx.Err() != nil {
 			continue
 		}
@@ -537,6 +564,9 @@ func (c *Conn) decideFed(ctx context.Context, page []FeedMessage, qos mqtt.QoS) 
 		v, as := c.srv.MayDeliver(context.Background(), chain,
 			&hook.Deliver{Client: c.info, Message: m.Message, QoS: qos, Record: c.recorder(m.Message.Topic), Retry: retry})
 		offers[i].verdict = session.Verdict{Drop: v.Decision == hook.Deny, Message: as}
+		if as != nil {
+			*budget -= as.Size()
+		}
 		m.advance(time.Now(), FeedWaiting)
 		if v.Decision == hook.Deny && ctx.Err() == nil && !c.info.Ended() {
 			c.recordDeliveryDrop(m.Message.Topic, v)

@@ -5,9 +5,70 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session"
 )
+
+// MayDeliver decides whether a client gets a message. as replaces the message, unless it is nil.
+//
+// on_deliver may make a copy for each receiver, so it is paced (tenancy.Pacer.AwaitCopy), and MayDeliver may wait. A result that is larger than
+// the message is known too late for that. If the copies are ahead of their rate, it is discarded, and the hook is asked again in its turn.
+func (s *Server) MayDeliver(ctx context.Context, chain *hook.Chain, d *hook.Deliver) (v hook.Verdict, as *mqtt.Message) {
+	return s.mayDeliver(ctx, chain, d, true)
+}
+
+// mayDeliver is MayDeliver. A caller that must not wait has checked pacesDelivery.
+func (s *Server) mayDeliver(ctx context.Context, chain *hook.Chain, d *hook.Deliver, mayWait bool) (v hook.Verdict, as *mqtt.Message) {
+	pacer, limit := s.copyPacer(d.Message.Mountpoint)
+	size := d.Message.Size()
+	for again := false; ; again = true {
+		waits := again || mayWait && pacer != nil && size >= minPacedCopy && chain.HasOnDeliver() && chain.DecidesDelivery(d.Message.Topic)
+		if waits && pacer.AwaitCopy(d.Client.WaitContext(ctx), size, limit) != nil {
+			return hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: "the client has left"}, nil
+		}
+		if v, as = s.askDeliver(ctx, chain, d); pacer == nil || as == nil || as.Size() <= size+minPacedInput {
+			return v, as
+		}
+		if again || !mayWait || !pacer.CopiesPaced() {
+			pacer.CountCopy(time.Now(), as.Size()-size, limit)
+			return v, as
+		}
+		size = as.Size()
+	}
+}
+
+// askDeliver asks the plugins about a delivery and applies their changes.
+func (s *Server) askDeliver(ctx context.Context, chain *hook.Chain, d *hook.Deliver) (v hook.Verdict, as *mqtt.Message) {
+	v, r := chain.OnDeliver(ctx, d)
+	if v.Decision == hook.Deny || r == nil || *r == (hook.DeliverResult{}) {
+		return v, nil
+	}
+	if err := s.validTopic(r.Topic); err != nil {
+		return hook.Verdict{Decision: hook.Deny, Reason: err.Error(), File: v.File, Line: v.Line}, nil
+	}
+	as = r.Applied(d.Message)
+	s.Pressure.AddReceived(as.Size())
+	return v, as
+}
+
+// minPacedCopy is the size in bytes from which a message waits for its turn before on_deliver is asked.
+const minPacedCopy = 16 << 10
+
+// copyPacer returns the Pacer for the copies that on_deliver makes in a mountpoint, or nil, and memory_limit in bytes.
+func (s *Server) copyPacer(mountpoint string) (_ *tenancy.Pacer, limit int64) {
+	_, limit = s.Pressure.Memory()
+	if limit <= 0 || len(s.Tenants.All()) == 0 && !s.Pressure.HalfUsed() {
+		return nil, 0
+	}
+	return s.Tenants.Pacer(mountpoint), limit
+}
+
+// pacesDelivery reports whether on_deliver must be asked about a message by a caller that may wait.
+func (s *Server) pacesDelivery(chain *hook.Chain, m *mqtt.Message) bool {
+	pacer, _ := s.copyPacer(m.Mountpoint)
+	return pacer != nil && (m.Size() >= minPacedCopy || pacer.CopiesPaced()) && chain.HasOnDeliver() && chain.DecidesDelivery(m.Topic)
+}
 
 // requireVerdicts tells the machine on which queued messages plugins decide. Called with the lock held.
 func (c *Conn) requireVerdicts() {
@@ -87,7 +148,7 @@ func (c *Conn) callOnDeliver(most int, async bool) {
 			return
 		}
 		it, chain := &q.Item, c.listener.Chain()
-		blocks := pacesCopy(chain, it.Message) || chain.BlocksDeliver(it.Message.Topic, len(it.Message.Payload))
+		blocks := c.srv.pacesDelivery(chain, it.Message) || chain.BlocksDeliver(it.Message.Topic, len(it.Message.Payload))
 		if !async && (blocks || n > most) {
 			c.send(time.Now()) // permitted messages do not wait for the next answer
 			c.spawn(c.callOnDeliverAsync)
@@ -95,7 +156,7 @@ func (c *Conn) callOnDeliver(most int, async bool) {
 		}
 		d.Message, d.QoS, d.Retain, d.Record = it.Message, it.Delivery.QoS, it.Delivery.Retain,
 			c.recorder(it.Message.Topic)
-		v, as := c.srv.MayDeliver(context.Background(), chain, &d)
+		v, as := c.srv.mayDeliver(context.Background(), chain, &d, async)
 		if v.Decision == hook.Deny && !c.info.Ended() && !(q.Sent && it.Delivery.QoS == mqtt.ExactlyOnce) { // the client may have such a message
 			c.recordDeliveryDrop(it.Message.Topic, v)
 		}

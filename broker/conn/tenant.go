@@ -171,23 +171,6 @@ func (s *Server) Pace(mountpoint string, bytes int) time.Duration {
 	return s.inputPause(time.Now(), mountpoint, bytes)
 }
 
-// minPacedCopy is the size in bytes from which on_deliver is paced for a message, because it may copy it for each receiver.
-const minPacedCopy = 16 << 10
-
-// pacesCopy reports whether m is such a message.
-func pacesCopy(chain *hook.Chain, m *mqtt.Message) bool {
-	return m.Size() >= minPacedCopy && chain.HasOnDeliver() && chain.DecidesDelivery(m.Topic)
-}
-
-// awaitCopy waits until on_deliver may copy a message. It returns false if the client has left.
-func (s *Server) awaitCopy(ctx context.Context, d *hook.Deliver) bool {
-	_, limit := s.Pressure.Memory()
-	if limit <= 0 || len(s.Tenants.All()) == 0 && !s.Pressure.HalfUsed() {
-		return true
-	}
-	return s.Tenants.Pacer(d.Message.Mountpoint).AwaitCopy(d.Client.WaitContext(ctx), d.Message.Size(), limit) == nil
-}
-
 // limitGrowth applies the limits of a tenant's input to what hooks add to a message. It returns a refusal, or mod with the pause of the client.
 // A will is exempt: its session is charged with it, and it is authorized again after it has been enlarged.
 func (s *Server) limitGrowth(q *hook.Publish, mod *hook.PublishResult) (_ *hook.PublishResult, refusal *hook.Verdict) {

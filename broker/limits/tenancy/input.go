@@ -59,6 +59,14 @@ func (p *Pacer) AwaitCopy(ctx context.Context, n int, memoryLimit int64) error {
 	return nil
 }
 
+// CountCopy counts n bytes that a hook has produced for a receiver without AwaitCopy.
+func (p *Pacer) CountCopy(now time.Time, n int, memoryLimit int64) {
+	p.paceMemory(&p.copiedUntil, now, n, memoryLimit)
+}
+
+// CopiesPaced is InputPaced for copies.
+func (p *Pacer) CopiesPaced() bool { return farAhead(&p.copiedUntil) }
+
 // maxGrowthWait is how far the bytes of PaceGrowth may be ahead of their rate.
 const maxGrowthWait = fillTime / 8
 
@@ -80,7 +88,9 @@ func (p *Pacer) paceMemory(debt *atomic.Int64, now time.Time, n int, memoryLimit
 }
 
 // InputPaced reports whether the clients are well above the rate of PaceInput, as when many connections begin to send at once.
-func (p *Pacer) InputPaced() bool {
-	until := p.readUntil.Load()
+func (p *Pacer) InputPaced() bool { return farAhead(&p.readUntil) }
+
+func farAhead(debt *atomic.Int64) bool {
+	until := debt.Load()
 	return until != 0 && until-beat.Stamp(time.Now()) > int64(2*inputBurst)
 }

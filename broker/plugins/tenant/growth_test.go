@@ -8,6 +8,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,6 +31,18 @@ func (e enlarger) AuthOnPublish(_ context.Context, p *hook.Publish) (hook.Verdic
 	return hook.Accept, &hook.PublishResult{Payload: new(e.zeros[:n<<20])}
 }
 
+// slowEnlarger replaces the payload for each receiver by a megabyte, after a millisecond, and counts its calls.
+type slowEnlarger struct {
+	zeros []byte
+	calls atomic.Int32
+}
+
+func (e *slowEnlarger) OnDeliver(context.Context, *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
+	e.calls.Add(1)
+	time.Sleep(time.Millisecond)
+	return hook.Accept, &hook.DeliverResult{Payload: &e.zeros}
+}
+
 // emptyMachine is a pressure.Meter with plenty of everything.
 type emptyMachine struct{}
 
@@ -37,13 +50,13 @@ func (emptyMachine) MemoryUsed() int64                              { return 0 }
 func (emptyMachine) MemoryTotal() int64                             { return 1 << 40 }
 func (emptyMachine) DiskSpace(string) (free, size int64, err error) { return 1 << 40, 1 << 40, nil }
 
-// startEnlarger starts a broker with 1 GB, the tenant acme and an enlarger.
-func startEnlarger(t *testing.T, set ...string) *brokertest.Broker {
+// startEnlarger starts a broker with 1 GB, the tenant acme and a plugin with some hooks.
+func startEnlarger(t *testing.T, hooks any, set ...string) *brokertest.Broker {
 	t.Helper()
 	watch := pressure.NewWithMeter(&brokertest.Config(t, "memory_limit=1GB", "min_free_disk=0").Pressure, "", nil, emptyMachine{})
 	t.Cleanup(watch.Close)
 	b := brokertest.Start(t, brokertest.Options{Pressure: watch, Network: &pipes{make(chan net.Conn), make(chan struct{})},
-		Plugins: []broker.Plugin{tenant.Plugin(), brokertest.Hooks("enlarger", enlarger{make([]byte, 9<<20)})},
+		Plugins: []broker.Plugin{tenant.Plugin(), brokertest.Hooks("enlarger", hooks)},
 		Set:     append(set, "listener.tcp.default.mountpoint=acme", "plugins.enlarger=on", "plugins.enlarger.priority=1")})
 	says(t, b, "tenant add mountpoint=acme", "Done")
 	return b
@@ -57,7 +70,7 @@ func TestQuotaIsNeverAcknowledged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := startEnlarger(t, "disconnect_on_unauthorized_publish_v311=off")
+				b := startEnlarger(t, enlarger{make([]byte, 9<<20)}, "disconnect_on_unauthorized_publish_v311=off")
 				for _, v := range []mqtt.Version{mqtt.V31, mqtt.V311} {
 					for _, qos := range []mqtt.QoS{mqtt.AtLeastOnce, mqtt.ExactlyOnce} {
 						c, _ := b.Connect(packet.Connect{Version: v, ClientID: "c", CleanStart: true})
@@ -75,7 +88,7 @@ func TestQuotaIsNeverAcknowledged(t *testing.T) {
 
 func TestHookThatEnlargesMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := startEnlarger(t)
+		b := startEnlarger(t, enlarger{make([]byte, 9<<20)})
 		publish := func(c *brokertest.Client, megabytes string) mqtt.ReasonCode {
 			return c.Publish(packet.Publish{Topic: megabytes, QoS: 1})
 		}
@@ -100,6 +113,35 @@ func TestHookThatEnlargesMessages(t *testing.T) {
 		}
 		if refused < 50 || refused > 90 {
 			t.Errorf("%d of 100 clients that publish at once are refused", refused)
+		}
+	})
+}
+
+// TestOnDeliverThatEnlargesMessages: all receivers of a small message ask at once, and get their copies at the tenant's rate.
+func TestOnDeliverThatEnlargesMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const receivers = 256
+		hooks := &slowEnlarger{zeros: make([]byte, 1<<20)}
+		b := startEnlarger(t, hooks)
+		var all []*brokertest.Client
+		for i := range receivers {
+			c, _ := b.Connect(clean(fmt.Sprint(i)))
+			c.Subscribe(mqtt.AtMostOnce, "t")
+			all = append(all, c)
+		}
+		publisher, _ := b.Connect(clean("publisher"))
+		began := time.Now()
+		publisher.Send(&packet.Publish{Topic: "t"})
+		for _, c := range all {
+			if m := c.Take(); len(m.Payload) != 1<<20 {
+				t.Fatalf("got %d bytes", len(m.Payload))
+			}
+		}
+		if took := time.Since(began); took < 400*time.Millisecond {
+			t.Errorf("a quarter of memory_limit has passed in %v of simulated time", took)
+		}
+		if n := hooks.calls.Load(); n > 2*receivers {
+			t.Errorf("%d calls for %d receivers", n, receivers)
 		}
 	})
 }

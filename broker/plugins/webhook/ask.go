@@ -114,7 +114,7 @@ func (t *target) requestBytes(arguments int64, m *mqtt.Message) int64 {
 
 var errNoMemory = errors.New("the mountpoint's other requests take its share of memory (see ledger show pool=webhook_decisions)")
 
-// largeMessage is the size in bytes from which a request about a message needs room also outside a tenant.
+// largeMessage is the size in bytes from which a request about a message needs room also outside a tenant, and so does a response.
 const largeMessage = 16 << 10
 
 func hasLargeMessage(v *schema.Values) bool {
@@ -223,14 +223,16 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 		}
 		defer release()
 	}
-	response, age, err := e.call(ctx, t, tenant, f.body())
+	r := &response{mountpoint: v.Key.Mountpoint}
+	err = e.call(ctx, t, tenant, f.body(), r)
 	if err == nil {
-		a, err = readAnswer(response, e.deps.VerneMQ)
+		a, err = readAnswer(r.body, e.deps.VerneMQ)
 	}
 	finish = func(err error) {
+		r.release()
 		t.finish(err)
-		if err == nil && cacheable && age > 0 && a.cacheable() && len(response) <= maxCachedAnswer && memory.Reserve(cachedBytes(response)) == nil {
-			e.cache.put(time.Now(), t.cacheKey(f), s, a, age, memory)
+		if err == nil && cacheable && r.age > 0 && a.cacheable() && len(r.body) <= maxCachedAnswer && memory.Reserve(cachedBytes(r.body)) == nil {
+			e.cache.put(time.Now(), t.cacheKey(f), s, a, r.age, memory)
 		}
 	}
 	return a, finish, err

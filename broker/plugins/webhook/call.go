@@ -10,17 +10,9 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/fair"
-)
-
-// Limits of responses in bytes. maxWithPayload is for responses with a payload: the largest MQTT
-// packet in base64. The limits keep a URL that points to a large file from exhausting memory.
-const (
-	maxBody        = 16 << 20
-	maxWithPayload = 400 << 20
 )
 
 var (
@@ -28,10 +20,9 @@ var (
 	errTimeout = errors.New("no response in time")
 )
 
-// call sends one request within the response_timeout. It returns the body of the response and the
-// time for which it may be cached. It returns errGone if ctx has ended, which is not an error of
-// the endpoint. tenant is set for the request of a tenant that has not waited for its turn yet.
-func (e *Engine) call(ctx context.Context, t *target, tenant string, body []byte) (response []byte, age time.Duration, err error) {
+// call sends one request within the response_timeout, and reads the response into r, which is nil for a notification. It returns errGone
+// if ctx has ended, which is not an error of the endpoint. tenant is set for the request of a tenant that has not waited for its turn yet.
+func (e *Engine) call(ctx context.Context, t *target, tenant string, body []byte, r *response) error {
 	began := time.Now()
 	s := t.stats
 	s.requests.Add(1)
@@ -40,7 +31,7 @@ func (e *Engine) call(ctx context.Context, t *target, tenant string, body []byte
 	s.total.BytesSent.Inc(int64(len(body)))
 	within, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
-	response, age, err = e.post(within, t, tenant, body)
+	err := e.post(within, t, tenant, body, r)
 	took := time.Since(began)
 	s.elapsed.Add(took.Microseconds())
 	s.total.ElapsedMS.Inc(took.Milliseconds())
@@ -49,7 +40,8 @@ func (e *Engine) call(ctx context.Context, t *target, tenant string, body []byte
 	case ctx.Err() != nil:
 		s.cancelled.Add(1)
 		s.total.Cancelled.Inc(1)
-		return nil, 0, errGone
+		return errGone
+	case err == errNoMemory: // the endpoint has responded
 	case err == fair.ErrBusy:
 		s.timeouts.Add(1)
 		s.total.Timeouts.Inc(1)
@@ -59,12 +51,12 @@ func (e *Engine) call(ctx context.Context, t *target, tenant string, body []byte
 		s.total.Timeouts.Inc(1)
 		err = fmt.Errorf("%w: response_timeout is %s", errTimeout, t.Timeout)
 	}
-	return response, age, err
+	return err
 }
 
 // finish records the result of a request. err is an error of the connection or the response.
 func (t *target) finish(err error) {
-	if err == errGone {
+	if err == errGone || err == errNoMemory {
 		return
 	}
 	t.stats.recordResult(err)
@@ -95,10 +87,10 @@ func (e *Engine) awaitShare(ctx context.Context, t *target, key string, connecti
 	return e.requests.TakeForRequest(ctx, key+"\x00"+u.Host, max(1, connections))
 }
 
-func (e *Engine) post(ctx context.Context, t *target, tenant string, body []byte) ([]byte, time.Duration, error) {
+func (e *Engine) post(ctx context.Context, t *target, tenant string, body []byte, r *response) error {
 	release, err := e.awaitConnection(ctx, t, tenant)
 	if err != nil {
-		return nil, 0, err
+		return err
 	}
 	defer release()
 	if deadline, ok := ctx.Deadline(); ok && tenant != "" { // the endpoint would go on working, while the tenant sends further requests
@@ -108,7 +100,7 @@ func (e *Engine) post(ctx context.Context, t *target, tenant string, body []byte
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, t.Endpoint.text, bytes.NewReader(body))
 	if err != nil {
-		return nil, 0, plain(err)
+		return plain(err)
 	}
 	req.Header = http.Header{
 		"Content-Type": {"application/json"}, "User-Agent": {"LuneMQ"},
@@ -119,25 +111,18 @@ func (e *Engine) post(ctx context.Context, t *target, tenant string, body []byte
 	}
 	resp, err := e.client.Load().Do(req)
 	if err != nil {
-		return nil, 0, plain(err)
+		return plain(err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK && (t.decides || resp.StatusCode/100 != 2) {
 		_, _ = io.CopyN(io.Discard, resp.Body, 64<<10) // the connection can then be reused
-		return nil, 0, &statusError{resp.StatusCode}
+		return &statusError{resp.StatusCode}
 	}
-	most := maxBody
-	if t.decides && (strings.Contains(t.Hook, "publish") || strings.Contains(t.Hook, "deliver")) {
-		most = maxWithPayload
+	if r == nil {
+		_, err = io.Copy(io.Discard, io.LimitReader(resp.Body, maxBody))
+		return plain(err)
 	}
-	response, err := io.ReadAll(io.LimitReader(resp.Body, int64(most)+1))
-	if err != nil {
-		return nil, 0, plain(err)
-	}
-	if len(response) > most {
-		return nil, 0, fmt.Errorf("the response is longer than %d MB", most>>20)
-	}
-	return response, maxAge(resp.Header.Values("Cache-Control")), nil
+	return e.read(ctx, t, resp, r)
 }
 
 // statusError is a response with an error status.

@@ -52,8 +52,10 @@ type Deps struct {
 	VerneMQ bool // compatibility = vernemq
 	// Notifications, Decisions and Cache are the memory of tenants.
 	Notifications, Decisions, Cache fair.Pool
-	// LargeDecisions is the pool of Decisions for all mountpoints. It has the requests about large messages outside tenants.
+	// LargeDecisions is the pool of Decisions for all mountpoints. It has the requests about large messages outside tenants, and all large responses.
 	LargeDecisions fair.Pool
+	// MemoryLimit returns memory_limit in bytes, 0 for none.
+	MemoryLimit func() int64
 	// Changed is called when the set of hooks has changed. The hook chain must then be built again
 	// from Plugin. It must not block.
 	Changed func()
@@ -72,6 +74,7 @@ type targets map[string][]*target
 type Engine struct {
 	decisions   fair.Gate
 	large       fair.Gate  // see Deps.LargeDecisions
+	responses   fair.Gate  // likewise; a gate of its own, because the requests that wait here are inside the others
 	requests    fair.Slots // of hooks that decide, by tenant and host
 	deps        Deps
 	client      atomic.Pointer[http.Client]
@@ -90,7 +93,8 @@ type Engine struct {
 
 // Start starts the webhooks of a configuration. An error is a *value.SettingError for a file.
 func Start(cfg *Config, d Deps) (*Engine, error) {
-	e := &Engine{deps: d, decisions: fair.Gate{Pool: d.Decisions}, large: fair.Gate{Pool: d.LargeDecisions}, endpoints: map[URL]*endpoint{}}
+	e := &Engine{deps: d, decisions: fair.Gate{Pool: d.Decisions}, large: fair.Gate{Pool: d.LargeDecisions},
+		responses: fair.Gate{Pool: d.LargeDecisions}, endpoints: map[URL]*endpoint{}}
 	e.stopped, e.stop = context.WithCancel(context.Background())
 	e.targets.Store(&targets{})
 	if err := e.Configure(cfg); err != nil {

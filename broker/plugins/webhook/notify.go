@@ -94,7 +94,7 @@ func (e *Engine) deliver(t *target, tenant string, at time.Time, body []byte) er
 			e.undelivered.Add(1)
 			return err
 		}
-		_, _, err = e.call(e.stopped, t, "", body)
+		err = e.call(e.stopped, t, "", body, nil)
 		release()
 		if err == errGone {
 			e.undelivered.Add(1)

@@ -3,7 +3,10 @@
 package security
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,7 +42,7 @@ const validatesJSON = `hooks = {auth_on_publish = function(m) if m.topic == "jso
 // subnormals is JSON whose numbers take about a thousand times as long to parse as ordinary ones.
 var subnormals = []byte("[" + strings.Repeat("5e-324,", 7000) + "0]")
 
-// scriptFloods are the floods in which a tenant makes the operator's scripts produce much data, or compute for long.
+// scriptFloods are the floods in which a tenant makes the operator's scripts or webhooks produce much data, or compute for long.
 var scriptFloods = []resource{
 	{name: "messages that auth_on_publish enlarges", script: storesLabel + `hooks = {on_publish = remember,
 		auth_on_publish = function(m) if m.topic:sub(1, 4) == "big/" then return {payload = label(m) .. m.payload} end end}`,
@@ -51,6 +54,28 @@ var scriptFloods = []resource{
 		remember(m)
 		if m.topic:sub(1, 4) == "big/" and #m.payload == 1 then lunemq.publish({topic = m.topic, payload = label(m) .. m.payload, qos = 1}) end
 	end}`, exhaust: (*tenant).amplify},
+	{name: "stream pages that on_deliver enlarges", script: storesLabel + `hooks = {on_publish = remember,
+		on_deliver = function(m) return {payload = label(m) .. m.payload} end}`, exhaust: func(x *tenant) bool {
+		c := x.client()
+		x.check(c.publish("label", noise[:120_000], false))
+		x.check(c.Send(slices.Repeat([]packet.Packet{&packet.Publish{Topic: "stream/t"}}, 1000)...))
+		x.check(c.publish("stream/t", nil, false))
+		for range 100 {
+			x.check(x.client().Send(subscribePacket("$stream/acme@earliest")))
+		}
+		return !refused(200, func(int) error { return x.do("session/show") }) && x.rises("script_calls")
+	}},
+	{name: "messages that a webhook enlarges", outside: true, start: enlargingWebhook("auth_on_publish_m5"), exhaust: func(x *tenant) bool {
+		x.publishFor(5*time.Second, nil, slices.Repeat([]string{"big"}, 200))
+		return true
+	}},
+	{name: "deliveries that a webhook enlarges", outside: true, start: enlargingWebhook("on_deliver_m5"), exhaust: func(x *tenant) bool {
+		for range 1000 {
+			x.check(x.client().subscribe("big"))
+		}
+		x.check(x.client().publish("big", nil, false))
+		return timetest.Until(time.Minute, func() bool { return x.counted("connections_shed") > 100 })
+	}},
 	{name: "fields from on_sink", script: storesLabel + `hooks = {on_publish = remember, on_sink = function(m) return {fields = {label = label(m)}} end}`,
 		start: func(t *testing.T) []string { return liveSinks(t, 1, "topic=t", "field.label=hook") },
 		exhaust: func(x *tenant) bool {
@@ -78,6 +103,17 @@ var scriptFloods = []resource{
 		x.publishFor(10*time.Second, subnormals, append(slices.Repeat([]string{"json"}, 64), slices.Repeat([]string{"now"}, 8)...))
 		return true
 	}},
+}
+
+// enlargingWebhook returns a resource.start for a webhook that replaces the payloads of the topic big by noise.
+func enlargingWebhook(hook string) func(*testing.T) []string {
+	return func(t *testing.T) []string {
+		response, _ := json.Marshal(map[string]any{"result": "next", "modifiers": map[string]any{"payload": noise}})
+		endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(response) }))
+		t.Cleanup(endpoint.Close)
+		return []string{"plugins.webhooks=on", "plugins.webhooks.priority=2", "webhooks.w.hook=" + hook, "webhooks.w.endpoint=" + endpoint.URL,
+			"webhooks.w.topic_filters=big"}
+	}
 }
 
 // amplify stores a label, and publishes messages of one byte to subscribers that do not read. With the label they would take

@@ -1,0 +1,89 @@
+package webhook
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// Limits of responses in bytes. maxWithPayload is for responses with a payload: the largest MQTT
+// packet in base64. The limits keep a URL that points to a large file from exhausting memory.
+const (
+	maxBody        = 16 << 20
+	maxWithPayload = 400 << 20
+)
+
+// A response for a tenant may have memory_limit divided by tenantResponseShare, and at least minTenantResponse bytes. That is four times
+// its largest message.
+const (
+	tenantResponseShare = 64
+	minTenantResponse   = 1 << 20
+)
+
+// responseCopies is about how many times its size a response needs: as read, in the buffer of the JSON decoder, as a string, and as a payload.
+const responseCopies = 5
+
+// response is the response to the request of a deciding hook. An endpoint can make a large one from a small request, so it has its own
+// charge in the ledger.
+type response struct {
+	mountpoint string
+	body       []byte
+	age        time.Duration // for which it may be cached
+	leave      func()        // releases the charge; nil if there is none
+}
+
+// release releases the charge, once the body is decoded.
+func (r *response) release() {
+	if r.leave != nil {
+		r.leave()
+	}
+}
+
+// read reads the body of resp into r. A large one stays in the socket until its mountpoint has memory for it; the error is errNoMemory if ctx
+// ends first. The caller must call r.release, also after an error.
+func (e *Engine) read(ctx context.Context, t *target, resp *http.Response, r *response) (err error) {
+	r.age = maxAge(resp.Header.Values("Cache-Control"))
+	if r.body, err = io.ReadAll(io.LimitReader(resp.Body, largeMessage)); err != nil || len(r.body) < largeMessage {
+		return plain(err)
+	}
+	most, tooLong := e.responseLimit(t, r.mountpoint)
+	if resp.ContentLength > most {
+		return tooLong
+	}
+	size := resp.ContentLength
+	if size < 0 {
+		size = min(most, maxBody)
+	}
+	if r.leave, err = e.responses.Enter(ctx, r.mountpoint, func() int64 { return responseCopies * size }); err != nil {
+		return errNoMemory
+	}
+	body := bytes.NewBuffer(r.body)
+	body.Grow(int(max(0, resp.ContentLength-largeMessage)) + bytes.MinRead)
+	if _, err := body.ReadFrom(io.LimitReader(resp.Body, most+1-largeMessage)); err != nil {
+		return plain(err)
+	}
+	if r.body = body.Bytes(); int64(len(r.body)) > most {
+		return tooLong
+	}
+	return nil
+}
+
+// responseLimit returns the bytes that a response may have, and the error for a longer one.
+func (e *Engine) responseLimit(t *target, mountpoint string) (most int64, tooLong error) {
+	most = maxBody
+	if strings.Contains(t.Hook, "publish") || strings.Contains(t.Hook, "deliver") {
+		most = maxWithPayload
+	}
+	if e.deps.Decisions.Hold(mountpoint) != nil {
+		if limit := e.deps.MemoryLimit(); limit > 0 && limit/tenantResponseShare < most {
+			most = max(minTenantResponse, limit/tenantResponseShare)
+			return most, fmt.Errorf("the response is longer than the %d bytes that follow from memory_limit for a tenant; "+
+				"let the endpoint limit what it returns, or raise memory_limit", most)
+		}
+	}
+	return most, fmt.Errorf("the response is longer than %d MB", most>>20)
+}

@@ -1,0 +1,68 @@
+package webhook
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
+
+// TestResponse_OfATenant: a large response is charged before it is read, and limited, with and without Content-Length.
+func TestResponse_OfATenant(t *testing.T) {
+	for name, announced := range map[string]bool{"Content-Length": true, "chunked": false} {
+		t.Run(name, func(t *testing.T) {
+			r := unstartedRig(t, "")
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				r.mu.Lock()
+				body := r.says
+				r.mu.Unlock()
+				if announced {
+					w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+				}
+				_, _ = io.WriteString(w, body)
+			}))
+			t.Cleanup(server.Close)
+			r.url = server.URL
+			r.start(defaults())
+			r.register("auth_on_publish", func(w *Webhook) { w.Timeout, w.Base64 = time.Hour, false })
+			pool := new(ledger.Ledger).Pool(ledger.Budget{Limit: func() int64 { return 16 << 20 }})
+			r.e.deps.Decisions, r.e.responses.Pool = fair.All(pool), fair.All(pool)
+			r.e.deps.MemoryLimit = func() int64 { return 128 << 20 }
+			publish := func(ctx context.Context, payload int) (hook.Verdict, *hook.PublishResult) {
+				r.answers(http.StatusOK, `{"result":"ok","modifiers":{"payload":"`+strings.Repeat("x", payload)+`"}}`)
+				return r.hooks.AuthOnPublish(ctx, &hook.Publish{Client: client(mqtt.V311), Message: message("")})
+			}
+
+			for _, size := range []int{1, largeMessage - 42, largeMessage, 2_000_000} {
+				if v, mod := publish(background, size); v.Decision != hook.OK || len(*mod.Payload) != size {
+					t.Fatalf("%d bytes: %+v", size, v)
+				}
+			}
+			v, _ := publish(background, 2<<20)
+			has(t, "reason", v.Reason, "longer than the 2097152 bytes that follow from memory_limit")
+			if used := pool.UsedIn("m"); used != 0 {
+				t.Errorf("%d bytes are still charged", used)
+			}
+
+			leave, _ := r.e.responses.Enter(background, "m", func() int64 { return 16 << 20 })
+			defer leave()
+			if v, _ := publish(background, 1); v.Decision != hook.OK {
+				t.Errorf("a small response while the share is full: %+v", v)
+			}
+			impatient, cancel := context.WithTimeout(background, 50*time.Millisecond)
+			defer cancel()
+			if v, _ := publish(impatient, 100_000); v.Outage == 0 {
+				t.Errorf("a large response while the share is full: %+v", v)
+			}
+		})
+	}
+}
