@@ -37,12 +37,11 @@ const connectionBytes, minConnections = 80 << 20, 3
 // limitDatabases limits the memory that drivers allocate for tenants before a call can be charged with it.
 func limitDatabases(host *broker.Host, databases map[string]lualib.Database) {
 	// Fetches do not count towards a tenant's max_memory, because most batches are far smaller than their reservation.
-	const divisor = 8
-	budget := *host.MemoryPool("script_fetches", divisor).Budget()
+	budget := *host.MemoryPool("script_fetches", 8).Budget()
 	budget.Separate = true
 	fetches := host.Ledger().Pool(budget)
 	connections := func() int {
-		if limit := divisor * fetches.Capacity(); limit > 0 {
+		if limit := host.MemoryLimit(); limit > 0 {
 			return max(minConnections, int(limit/connectionBytes))
 		}
 		return math.MaxInt

@@ -36,7 +36,7 @@ var Points = []Point{
 	{"on_subscribe", true, All, "a client has subscribed"},
 	{"on_unsubscribe", true, AllTillOK, "filters are about to be unsubscribed; cannot be vetoed"},
 	{"on_topic_unsubscribed", false, All, "subscriptions were removed"},
-	{"on_deliver", true, AllTillOK, "a message is about to be sent to a client; may be rewritten or dropped"},
+	{"on_deliver", true, AllTillOK, "a message is about to be sent to a client; may be rewritten or dropped, and the hook may be called again for the same delivery"},
 	{"on_sink", false, AllTillOK, "a sink with hook = on is about to send a message to its target; may be rewritten or skipped"},
 	{"on_message_acked", false, All, "a subscriber has acknowledged a message of QoS 1 (PUBACK) or QoS 2 (PUBREC)"},
 	{"on_offline_message", false, All, "a message was put into an offline queue"},

@@ -212,3 +212,12 @@ func TestWasm_FailedCallDoesNotUndoATimerOfAnotherTenant(t *testing.T) {
 	r.expect(beta, trap, "deny error")
 	r.expect(acme, trapUnlessFired, "next")
 }
+
+func TestWasm_UsageReportsASharedHeap(t *testing.T) {
+	for instances := range 2 {
+		hooks, _ := startTenants(t, Deps{}, "a.wasm", tenantModule(instances)).Engine.Usage()
+		if len(hooks) == 0 || hooks[0].SharedHeap != (instances > 0) {
+			t.Errorf("lunemq_instances = %d: %+v", instances, hooks)
+		}
+	}
+}

@@ -228,8 +228,8 @@
 ---@field on_client_gone? fun(m: lunemq.on_client_gone) a client disconnected and its session was deleted
 ---@field on_client_offline? fun(m: lunemq.on_client_offline) a client disconnected and its session is kept
 ---@field on_client_wakeup? fun(m: lunemq.on_client_wakeup) a connection was attached to a session
----@field on_deliver? fun(m: lunemq.on_deliver): (boolean|table|nil, table?) a message is about to be sent to a client; may be rewritten or dropped
----@field on_deliver_m5? fun(m: lunemq.on_deliver_m5): (boolean|table|nil, table?) a message is about to be sent to a client; may be rewritten or dropped
+---@field on_deliver? fun(m: lunemq.on_deliver): (boolean|table|nil, table?) a message is about to be sent to a client; may be rewritten or dropped, and the hook may be called again for the same delivery
+---@field on_deliver_m5? fun(m: lunemq.on_deliver_m5): (boolean|table|nil, table?) a message is about to be sent to a client; may be rewritten or dropped, and the hook may be called again for the same delivery
 ---@field on_message_acked? fun(m: lunemq.on_message_acked) a subscriber has acknowledged a message of QoS 1 (PUBACK) or QoS 2 (PUBREC)
 ---@field on_offline_message? fun(m: lunemq.on_offline_message) a message was put into an offline queue
 ---@field on_publish? fun(m: lunemq.on_publish) a message was routed

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
 func TestEchoes_Limit(t *testing.T) {
@@ -16,5 +18,13 @@ func TestEchoes_Limit(t *testing.T) {
 		if got := e.returned(strconv.Itoa(i), nil, now); got != (i >= 3*echoStep) {
 			t.Fatalf("message %d is remembered: %v", i, got)
 		}
+	}
+}
+
+// TestIDAnswer_Limit: each incoming message gets a copy of the remote broker's ID.
+func TestIDAnswer_Limit(t *testing.T) {
+	b := &bridge{set: &Bridges{brokerID: "own"}}
+	if !b.handleIDAnswer(&packet.Publish{Topic: idQueryPrefix + "own", Payload: make([]byte, 60_000)}) || len(*b.peer.Load()) != maxBrokerID {
+		t.Errorf("the ID is not cut to %d bytes", maxBrokerID)
 	}
 }

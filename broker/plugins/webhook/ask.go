@@ -112,7 +112,7 @@ func (t *target) requestBytes(arguments int64, m *mqtt.Message) int64 {
 	return n
 }
 
-var errNoMemory = errors.New("the mountpoint's other requests take its share of memory (see ledger show pool=webhook_decisions)")
+var errNoMemory = errors.New("the mountpoint's other requests take its share of memory (see webhook_decisions and webhook_responses in ledger show)")
 
 // largeMessage is the size in bytes from which a request about a message needs room also outside a tenant, and so does a response.
 const largeMessage = 16 << 10
@@ -224,7 +224,11 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 		defer release()
 	}
 	r := &response{mountpoint: v.Key.Mountpoint}
-	err = e.call(ctx, t, tenant, f.body(), r)
+	body := f.body()
+	err = e.call(ctx, t, tenant, body, r)
+	for err == errNoMemory && !authorizes(t.Hook) && !e.isRetried(t) && !v.Client.Ended() { // a failure would skip the hook
+		err = e.call(ctx, t, tenant, body, r)
+	}
 	if err == nil {
 		a, err = readAnswer(r.body, e.deps.VerneMQ)
 	}

@@ -42,6 +42,8 @@ func (e *Engine) call(ctx context.Context, t *target, tenant string, body []byte
 		s.total.Cancelled.Inc(1)
 		return errGone
 	case err == errNoMemory: // the endpoint has responded
+		s.timeouts.Add(1)
+		s.total.Timeouts.Inc(1)
 	case err == fair.ErrBusy:
 		s.timeouts.Add(1)
 		s.total.Timeouts.Inc(1)

@@ -52,8 +52,10 @@ type Deps struct {
 	VerneMQ bool // compatibility = vernemq
 	// Notifications, Decisions and Cache are the memory of tenants.
 	Notifications, Decisions, Cache fair.Pool
-	// LargeDecisions is the pool of Decisions for all mountpoints. It has the requests about large messages outside tenants, and all large responses.
+	// LargeDecisions is the pool of Decisions for all mountpoints. It has the requests about large messages outside tenants.
 	LargeDecisions fair.Pool
+	// Responses has the large responses, for all mountpoints.
+	Responses fair.Pool
 	// MemoryLimit returns memory_limit in bytes, 0 for none.
 	MemoryLimit func() int64
 	// Changed is called when the set of hooks has changed. The hook chain must then be built again
@@ -74,7 +76,7 @@ type targets map[string][]*target
 type Engine struct {
 	decisions   fair.Gate
 	large       fair.Gate  // see Deps.LargeDecisions
-	responses   fair.Gate  // likewise; a gate of its own, because the requests that wait here are inside the others
+	responses   fair.Gate
 	requests    fair.Slots // of hooks that decide, by tenant and host
 	deps        Deps
 	client      atomic.Pointer[http.Client]
@@ -94,7 +96,7 @@ type Engine struct {
 // Start starts the webhooks of a configuration. An error is a *value.SettingError for a file.
 func Start(cfg *Config, d Deps) (*Engine, error) {
 	e := &Engine{deps: d, decisions: fair.Gate{Pool: d.Decisions}, large: fair.Gate{Pool: d.LargeDecisions},
-		responses: fair.Gate{Pool: d.LargeDecisions}, endpoints: map[URL]*endpoint{}}
+		responses: fair.Gate{Pool: d.Responses}, endpoints: map[URL]*endpoint{}}
 	e.stopped, e.stop = context.WithCancel(context.Background())
 	e.targets.Store(&targets{})
 	if err := e.Configure(cfg); err != nil {

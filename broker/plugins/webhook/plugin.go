@@ -41,7 +41,8 @@ func (p *plugin) Start(ctx context.Context, host *broker.Host) error {
 	decisions := host.MemoryPool("webhook_decisions", 16)
 	e, err := Start(conf.Section[Config](host.Config()), Deps{Edits: &p.edits, Log: host.Log, Metrics: &p.metrics, Spans: host.Spans(),
 		Notifications: host.TenantPool("webhook_notifications", 16), Cache: host.TenantPool("webhook_cache", 32),
-		Decisions: host.TenantsOf(decisions), LargeDecisions: fair.All(decisions), MemoryLimit: host.MemoryLimit,
+		Decisions: host.TenantsOf(decisions), LargeDecisions: fair.All(decisions),
+		Responses: fair.All(host.MemoryPool("webhook_responses", 16)), MemoryLimit: host.MemoryLimit,
 		Alarms: host.Alarms, Changed: host.HooksChanged, VerneMQ: broker.Core(host.Config()).Compatibility == "vernemq"})
 	if err == nil {
 		p.host = host

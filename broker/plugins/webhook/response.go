@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 )
@@ -26,6 +27,9 @@ const (
 
 // responseCopies is about how many times its size a response needs: as read, in the buffer of the JSON decoder, as a string, and as a payload.
 const responseCopies = 5
+
+// unsizedReads is how many large responses without Content-Length a mountpoint reads from a host at a time.
+const unsizedReads = 2
 
 // response is the response to the request of a deciding hook. An endpoint can make a large one from a small request, so it has its own
 // charge in the ledger.
@@ -51,25 +55,28 @@ func (e *Engine) read(ctx context.Context, t *target, resp *http.Response, r *re
 		return plain(err)
 	}
 	most, tooLong := e.responseLimit(t, r.mountpoint)
-	if resp.ContentLength > most {
-		return tooLong
-	}
 	size := resp.ContentLength
-	if size < 0 {
-		size = min(most, maxBody)
+	if size < 0 { // it must be read to know its charge
+		release, err := e.awaitShare(ctx, t, r.mountpoint+"\x00read", unsizedReads)
+		if err != nil {
+			return errNoMemory
+		}
+		defer release()
+		if r.body, err = io.ReadAll(io.LimitReader(io.MultiReader(bytes.NewReader(r.body), resp.Body), most+1)); err != nil {
+			return plain(err)
+		}
+		size = int64(len(r.body))
+	}
+	if size > most {
+		return tooLong
 	}
 	if r.leave, err = e.responses.Enter(ctx, r.mountpoint, func() int64 { return responseCopies * size }); err != nil {
 		return errNoMemory
 	}
-	body := bytes.NewBuffer(r.body)
-	body.Grow(int(max(0, resp.ContentLength-largeMessage)) + bytes.MinRead)
-	if _, err := body.ReadFrom(io.LimitReader(resp.Body, most+1-largeMessage)); err != nil {
-		return plain(err)
-	}
-	if r.body = body.Bytes(); int64(len(r.body)) > most {
-		return tooLong
-	}
-	return nil
+	read := len(r.body)
+	r.body = slices.Grow(r.body, int(size)-read)[:size]
+	_, err = io.ReadFull(resp.Body, r.body[read:])
+	return plain(err)
 }
 
 // responseLimit returns the bytes that a response may have, and the error for a longer one.

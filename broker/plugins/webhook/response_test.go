@@ -66,3 +66,22 @@ func TestResponse_OfATenant(t *testing.T) {
 		})
 	}
 }
+
+// TestResponse_WaitSkipsNoHook: with on_deliver_error = next, a response that finds no memory in time is not a failure of the endpoint.
+func TestResponse_WaitSkipsNoHook(t *testing.T) {
+	cfg := defaults()
+	cfg.OnDeliverError = "next"
+	r := newRig(t, cfg)
+	r.answers(http.StatusOK, `{"result":"ok","modifiers":{"topic":"redacted"}}`+strings.Repeat(" ", largeMessage))
+	r.register("on_deliver", func(w *Webhook) { w.Timeout = time.Second })
+	r.e.responses.Pool = fair.All(new(ledger.Ledger).Pool(ledger.Budget{Limit: func() int64 { return 1 }}))
+	leave, _ := r.e.responses.Enter(background, "m", func() int64 { return 1 << 20 })
+	go func() {
+		<-r.got
+		<-r.got
+		leave()
+	}()
+	if _, mod := r.hooks.OnDeliver(background, &hook.Deliver{Client: client(mqtt.V311), Message: message("")}); mod == nil || *mod.Topic != "redacted" {
+		t.Errorf("got %+v", mod)
+	}
+}
