@@ -36,6 +36,12 @@ func (r *Registry) InTurn(ctx context.Context, mountpoint string, f func()) erro
 	return inSlot(ctx, &r.running, mountpoint, f)
 }
 
+// AwaitFormatting waits until no other answer for the API keys of a mountpoint is being formatted. The caller must not block before it calls end.
+func (r *Registry) AwaitFormatting(mountpoint string) (end func()) {
+	end, _ = r.formatting.Take(context.Background(), mountpoint, 1) // only the context could fail
+	return end
+}
+
 // ParseFor is Parse in the turn of a mountpoint.
 func (r *Registry) ParseFor(ctx context.Context, mountpoint string, tokens []string) (c *Call, err error) {
 	late := r.InTurn(ctx, mountpoint, func() { c, err = r.Parse(tokens) })

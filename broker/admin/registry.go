@@ -36,6 +36,7 @@ type Registry struct {
 	// Calls of other nodes have their own turns, because those may hold a turn of running there.
 	// An operator's changes must not wait for a tenant's searches there.
 	running, forwarded, forwardedChanges fair.Slots
+	formatting                           fair.Slots // see AwaitFormatting
 }
 
 // NewRegistry returns an empty registry.

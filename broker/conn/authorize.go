@@ -421,7 +421,13 @@ func mayRequest(service hook.Service, plugin string, q *hook.Publish) hook.Verdi
 // askPublish asks the plugins about a message and checks their changes.
 func (s *Server) askPublish(ctx context.Context, chain *hook.Chain,
 	q *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+	if s.Tenants.Of(q.Message.Mountpoint) != nil { // the input is charged already
+		*q.Growth() = hook.Growth{Reserve: s.publishGrowth.reserve, Free: q.Message.Size() + freeGrowth}
+	}
 	v, mod := chain.AuthOnPublish(ctx, q)
+	if q.Growth().End() > 0 {
+		return noRoomToGrow, nil
+	}
 	nameFailure(&v)
 	if v.Decision != hook.OK || mod == nil {
 		return v, mod

@@ -441,22 +441,38 @@ func (c *Local) MayRead(ctx context.Context, name string) (filter string, err er
 // Deliver returns a message as the client gets it after on_deliver. name was passed to MayRead, and is authorized again, because
 // permissions may have changed since.
 func (c *Local) Deliver(ctx context.Context, name string, m *mqtt.Message) (*mqtt.Message, error) {
-	if err := c.checkLogin(); err != nil {
+	if err := c.mayReceive(ctx, name, m); err != nil {
 		return nil, err
+	}
+	chain := c.srv.Chain()
+	v, changed := c.srv.MayDeliver(ctx, chain, &hook.Deliver{Client: c.info, Message: m, QoS: m.QoS, Record: c.recorder(m.Topic)})
+	switch {
+	case v.Decision == hook.Deny && v.Outage != 0:
+		return nil, &Refusal{Cause: Unavailable, Text: "a plugin failed in on_deliver; try again"}
+	case v.Decision == hook.Deny:
+		return nil, errNotReceived
+	case chain.HasOnDeliver(): // it may have taken long
+		if err := c.mayReceive(ctx, name, m); err != nil {
+			return nil, err
+		}
+	}
+	return cmp.Or(changed, m), nil
+}
+
+var errNotReceived = &Refusal{Cause: Forbidden, Text: "receiving this message is not authorized"}
+
+// mayReceive checks the login, the subscription to name, and the topic of a message.
+func (c *Local) mayReceive(ctx context.Context, name string, m *mqtt.Message) error {
+	if err := c.checkLogin(); err != nil {
+		return err
 	}
 	if _, err := c.MayRead(ctx, name); err != nil {
-		return nil, err
+		return err
 	}
-	if chain := c.srv.Chain(); chain.MayReceive(c.info, m.Topic) {
-		v, changed := c.srv.MayDeliver(ctx, chain, &hook.Deliver{Client: c.info, Message: m, QoS: m.QoS, Record: c.recorder(m.Topic)})
-		if v.Decision != hook.Deny {
-			return cmp.Or(changed, m), nil
-		}
-		if v.Outage != 0 {
-			return nil, &Refusal{Cause: Unavailable, Text: "a plugin failed in on_deliver; try again"}
-		}
+	if !c.srv.Chain().MayReceive(c.info, m.Topic) {
+		return errNotReceived
 	}
-	return nil, &Refusal{Cause: Forbidden, Text: "receiving this message is not authorized"}
+	return nil
 }
 
 // unstored returns the refusal for an error of Server.Unstorable.

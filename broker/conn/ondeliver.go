@@ -25,9 +25,9 @@ func (s *Server) mayDeliver(ctx context.Context, chain *hook.Chain, d *hook.Deli
 	for again := false; ; again = true {
 		waits := again || mayWait && pacer != nil && size >= minPacedCopy && chain.HasOnDeliver() && chain.DecidesDelivery(d.Message.Topic)
 		if waits && pacer.AwaitCopy(d.Client.WaitContext(ctx), size, limit) != nil {
-			return hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: "the client has left"}, nil
+			return clientLeft, nil
 		}
-		if v, as = s.askDeliver(ctx, chain, d); pacer == nil || as == nil || as.Size() <= size+minPacedInput {
+		if v, as = s.askDeliver(ctx, chain, d, mayWait); pacer == nil || as == nil || as.Size() <= size+minPacedInput {
 			return v, as
 		}
 		if again || !mayWait || !pacer.CopiesPaced() {
@@ -38,9 +38,37 @@ func (s *Server) mayDeliver(ctx context.Context, chain *hook.Chain, d *hook.Deli
 	}
 }
 
+// clientLeft is the verdict if the connection has ended while a delivery waited.
+var clientLeft = hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: "the client has left"}
+
+// onDeliverInRoom is Chain.OnDeliver for a tenant. If there is no room for the hook.Growth, it waits for that and asks again.
+func (s *Server) onDeliverInRoom(ctx context.Context, chain *hook.Chain, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
+	gate, leave := &s.deliverGrowth, func() {}
+	for needed := freeGrowth; ; {
+		*d.Growth() = hook.Growth{Reserve: gate.reserve, Free: needed}
+		v, r := chain.OnDeliver(ctx, d)
+		leave()
+		refused := int64(d.Growth().End())
+		if refused == 0 {
+			return v, r
+		}
+		refused += refused / 8 // the next result may differ a little
+		var err error
+		if leave, err = gate.Enter(d.Client.WaitContext(ctx), d.Message.Mountpoint, func() int64 { return refused }); err != nil {
+			return clientLeft, nil
+		}
+		needed = int(refused)
+	}
+}
+
 // askDeliver asks the plugins about a delivery and applies their changes.
-func (s *Server) askDeliver(ctx context.Context, chain *hook.Chain, d *hook.Deliver) (v hook.Verdict, as *mqtt.Message) {
-	v, r := chain.OnDeliver(ctx, d)
+func (s *Server) askDeliver(ctx context.Context, chain *hook.Chain, d *hook.Deliver, mayWait bool) (v hook.Verdict, as *mqtt.Message) {
+	var r *hook.DeliverResult
+	if mayWait && s.Tenants.Of(d.Message.Mountpoint) != nil {
+		v, r = s.onDeliverInRoom(ctx, chain, d)
+	} else {
+		v, r = chain.OnDeliver(ctx, d)
+	}
 	if v.Decision == hook.Deny || r == nil || *r == (hook.DeliverResult{}) {
 		return v, nil
 	}

@@ -26,6 +26,7 @@ func (s *Server) ChargeTo(l *ledger.Ledger) {
 	s.loginChecks = l.Pool(ledger.Budget{Name: "login_checks", Resource: ledger.Memory, Separate: true, Limit: s.pending.Capacity, Bursts: true})
 	// Separate, because a tenant that has reached its share of memory must still be able to replace its connections.
 	s.registrations = l.Pool(ledger.Budget{Name: "registrations", Resource: ledger.Memory, Bursts: true, Limit: s.partOfMemory(16), Separate: true})
+	s.openGrowth(l)
 	s.reservations.ledger = l
 	s.reservations.pool = l.Pool(ledger.Budget{Name: "large_packets", Resource: ledger.Memory,
 		Limit: func() int64 { return s.Pressure.Packets().Receiving }})

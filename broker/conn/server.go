@@ -104,6 +104,8 @@ type Server struct {
 	handshakes       *ledger.Pool
 	loginInput       *ledger.Pool // of clients that are not logged in, see loginCharge
 	loginChecks      *ledger.Pool // of logins that a plugin is checking on a worker
+	publishGrowth    growthGate   // of auth_on_publish
+	deliverGrowth    growthGate   // of on_deliver
 	pending          *ledger.Pool // see ListenerMemory.Admit
 	registrations    *ledger.Pool // of tenants
 	queues           *ledger.Pool // the memory of long queues; a message counts for each queue that has it

@@ -171,35 +171,6 @@ func (s *Server) Pace(mountpoint string, bytes int) time.Duration {
 	return s.inputPause(time.Now(), mountpoint, bytes)
 }
 
-// limitGrowth applies the limits of a tenant's input to what hooks add to a message. It returns a refusal, or mod with the pause of the client.
-// A will is exempt: its session is charged with it, and it is authorized again after it has been enlarged.
-func (s *Server) limitGrowth(q *hook.Publish, mod *hook.PublishResult) (_ *hook.PublishResult, refusal *hook.Verdict) {
-	m := q.Message
-	if q.Will || mod.Topic == nil && mod.Payload == nil && mod.Properties == nil || s.Tenants.Of(m.Mountpoint) == nil {
-		return mod, nil
-	}
-	now, changed := time.Now(), *m
-	mod.Apply(now, &changed)
-	grown := changed.Size() - m.Size()
-	_, limit := s.Pressure.Memory()
-	if grown <= minPacedInput || limit <= 0 {
-		return mod, nil
-	}
-	if most := s.TenantMessageSize(m.Mountpoint); int64(changed.Size()) > 2*max(most, int64(m.Size())) { // an in-process client may send more
-		return nil, &hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, Reason: fmt.Sprintf(
-			"a hook has enlarged the message to %d bytes, more than twice the %d that follow from memory_limit for a tenant", changed.Size(), most)}
-	}
-	wait, ok := s.Tenants.Pacer(m.Mountpoint).PaceGrowth(now, grown, limit)
-	if !ok {
-		return nil, &hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, Outage: hook.MemoryOutage,
-			Reason: "hooks enlarge the tenant's messages faster than memory_limit permits; publish more slowly, or raise the limit"}
-	}
-	s.Pressure.AddReceived(grown)
-	paced := *mod // it may be cached
-	paced.Throttle = max(paced.Throttle, wait)
-	return &paced, nil
-}
-
 // inputCharge is what a connection has added to the ParkedInput of an account.
 type inputCharge struct {
 	account *tenancy.Account // nil = nothing

@@ -19,6 +19,8 @@ type Request[Q, R any] interface {
 	describe(R) string
 	// present reports whether a hook has returned modifiers.
 	present(R) bool
+	// fits reports whether modifiers may be kept while further hooks are asked, see Growth.
+	fits(R) bool
 	recorder() Recorder
 }
 
@@ -65,7 +67,7 @@ func (a *Answers[Q, R]) Request() Q {
 }
 
 // Add takes the answer of one script or endpoint, whose modifiers r may be nil, and reports a change to the Recorder of
-// the request. It returns c.Verdict, or a refusal if the change requires a grant. After any decision but Next the
+// the request. It returns c.Verdict, or a refusal if the change requires a grant or exceeds the request's Growth. After any decision but Next the
 // caller must ask no further hook.
 func (a *Answers[Q, R]) Add(c Call, r R) Verdict {
 	v, r := review(a.Request(), c.Verdict, r)
@@ -77,13 +79,17 @@ func (a *Answers[Q, R]) Add(c Call, r R) Verdict {
 	return v
 }
 
-// keep adds the modifiers of a reviewed answer, unless it refuses.
+// keep adds the modifiers of a reviewed answer, unless it refuses. It makes v a refusal if they are passed on and do not fit.
 func (a *Answers[Q, R]) keep(v *Verdict, r R) {
 	if v.Decision == Deny || !a.first.present(r) {
 		return
 	}
 	if a.changed {
 		r = a.first.Merge(a.changes, r)
+	}
+	if v.Decision == Next && !a.first.fits(r) {
+		*v = noRoom
+		return
 	}
 	a.changes, a.changed, a.stale, a.file, a.line = r, true, true, v.File, v.Line
 }

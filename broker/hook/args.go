@@ -254,6 +254,7 @@ type Publish struct {
 
 	sent     *Publish  // nil = no hook has changed the request
 	rewriter *rewriter // of the plugin that is being asked; may be nil
+	growth   Growth    // only that of AsSent is used
 }
 
 // PublishResult carries the modifiers of a publish; nil fields
@@ -331,7 +332,9 @@ type Deliver struct {
 	// ends, after which the verdict is ignored.
 	Retry context.Context
 
+	sent     *Deliver  // nil = no hook has changed the request
 	rewriter *rewriter // of the plugin that is being asked; may be nil
+	growth   Growth    // only that of the unchanged request is used
 }
 
 // DeliverResult carries the modifiers of a delivery; nil fields change nothing.

@@ -247,7 +247,7 @@ func (r *DeliverResult) Applied(m *mqtt.Message) *mqtt.Message {
 // With implements Request.
 func (d *Deliver) With(r *DeliverResult) *Deliver {
 	next := *d
-	next.Message = r.Applied(d.Message)
+	next.Message, next.sent = r.Applied(d.Message), cmp.Or(d.sent, d)
 	return &next
 }
 

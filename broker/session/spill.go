@@ -39,9 +39,14 @@ func Placeholder(it *mqtt.Queued) *mqtt.Message {
 // Blank returns a placeholder that says nothing about a message, so that it can stand for all those of a session, however small.
 func Blank(mountpoint string) *mqtt.Message { return &mqtt.Message{Mountpoint: mountpoint} }
 
-// SpillInflight replaces the messages in flight that the store has by placeholders, or by one Blank if the session is Confined. The
-// session must have no connection.
+// SpillInflight replaces the messages in flight that the store has by placeholders, or by one Blank if the session is Confined. It
+// discards large results of on_deliver, which is then asked again. The session must have no connection.
 func (s *State) SpillInflight() {
+	s.window.each(func(f *inflight) {
+		if f.replacementBytes(byteCount) > placeholderBytes {
+			f.sent, f.decided = nil, false
+		}
+	})
 	if !s.stored {
 		return
 	}
@@ -77,7 +82,7 @@ func (s *State) Spilled() (numbers map[uint64]bool) {
 // one message, so that the caller can count a message of several sessions once.
 func (s *State) Pinned(l queue.Limits, size func(*mqtt.Message) int) (n int) {
 	s.window.each(func(f *inflight) {
-		n += inflightBytes + min(f.item.Message.Size(), placeholderBytes+len(f.item.Message.Topic))
+		n += inflightBytes + min(f.item.Message.Size(), placeholderBytes+len(f.item.Message.Topic)) + min(f.replacementBytes(byteCount), placeholderBytes)
 	})
 	if l.LIFO {
 		s.Queue.Each(func(it mqtt.Queued) bool {

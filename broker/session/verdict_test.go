@@ -52,6 +52,26 @@ func TestVerdicts_Quota(t *testing.T) {
 	}
 }
 
+// TestVerdicts_LargeReplacementIsSpilled: an offline session does not keep it, and the original is not sent in its place.
+func TestVerdicts_LargeReplacementIsSpilled(t *testing.T) {
+	m, st := withVerdicts(t, nil)
+	st.Expiry = store.Forever
+	var b store.Batch
+	m.Deliver(t0, message(1, mqtt.AtLeastOnce), &b)
+	q, _ := m.Undecided()
+	m.Decide(t0, q, Verdict{Message: &mqtt.Message{Topic: "new", Payload: make([]byte, 10_000)}}, &b)
+	st.SpillInflight()
+	if n := st.ReplacementBytes(byteCount); n != 0 {
+		t.Errorf("%d bytes are kept", n)
+	}
+	next, _ := withVerdicts(t, nil)
+	next.Accept(t0, st, Accepted{SessionPresent: true}, &b)
+	next.Flow(t0, &b)
+	if q, ok := next.Undecided(); !ok || !q.Sent || len(received(t, next)) != 1 {
+		t.Error("the message is sent again without a verdict")
+	}
+}
+
 // TestVerdicts_Rewritten: what is in flight is repeated as it was rewritten, while others are given the
 // original.
 func TestVerdicts_Rewritten(t *testing.T) {

@@ -178,17 +178,23 @@ func (s *State) Shrink() {
 // ReplacementBytes returns the memory of the changed copies that the client has got instead of its messages in flight. size
 // returns the bytes of a payload.
 func (s *State) ReplacementBytes(size func([]byte) int) (n int) {
-	s.window.each(func(f *inflight) {
-		if f.sent == nil {
-			return
-		}
-		n += f.sent.Size() - len(f.sent.Payload)
-		if own, original := f.sent.Payload, f.item.Message.Payload; len(own) > 0 && (len(original) == 0 || &own[0] != &original[0]) {
-			n += size(own)
-		}
-	})
+	s.window.each(func(f *inflight) { n += f.replacementBytes(size) })
 	return n
 }
+
+// replacementBytes is ReplacementBytes for one message.
+func (f *inflight) replacementBytes(size func([]byte) int) (n int) {
+	if f.sent == nil {
+		return 0
+	}
+	n = f.sent.Size() - len(f.sent.Payload)
+	if own, original := f.sent.Payload, f.item.Message.Payload; len(own) > 0 && (len(original) == 0 || &own[0] != &original[0]) {
+		n += size(own)
+	}
+	return n
+}
+
+func byteCount(p []byte) int { return len(p) }
 
 // windowLists has the memory of windows that have grown or become empty.
 var windowLists queue.Pool[inflight]

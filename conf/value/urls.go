@@ -15,6 +15,9 @@ var (
 // HideURLSecrets hides the user name, password and query of each URL in a text, for logs, metrics
 // and read-only API keys. It cannot recognize a token in the path.
 func HideURLSecrets(text string) string {
+	if !strings.Contains(text, "://") {
+		return text
+	}
 	return queries.ReplaceAllString(userinfo.ReplaceAllString(text, "${1}"+Hidden+"@"), "${1}"+Hidden+"${2}")
 }
 

@@ -98,11 +98,41 @@ func (o Options) serveCommand(w http.ResponseWriter, r *http.Request) {
 			o.stream(w, r, s, call.Format)
 			return
 		}
-		if readOnly(r) || !o.local && call.Command != nil && call.Command.Settings {
-			result = withoutURLSecrets(result)
-		}
-		answer(w, r, http.StatusOK, result)
+		o.writeInTurn(w, r, func(w http.ResponseWriter) {
+			if readOnly(r) || !o.local && call.Command != nil && call.Command.Settings {
+				result = withoutURLSecrets(result)
+			}
+			answer(w, r, http.StatusOK, result)
+		})
 	}
+}
+
+// writeInTurn calls write for one answer of a tenant at a time, because formatting a large one takes long. Others get their turn while
+// data is sent to the client.
+func (o Options) writeInTurn(w http.ResponseWriter, r *http.Request, write func(http.ResponseWriter)) {
+	mountpoint := Mountpoint(r)
+	if mountpoint == "" {
+		write(w)
+		return
+	}
+	t := &turnWriter{w, o.Registry, mountpoint, o.Registry.AwaitFormatting(mountpoint)}
+	defer func() { t.end() }()
+	write(t)
+}
+
+// turnWriter is the writer of writeInTurn.
+type turnWriter struct {
+	http.ResponseWriter
+	registry   *admin.Registry
+	mountpoint string
+	end        func() // of its turn
+}
+
+// Write implements io.Writer.
+func (t *turnWriter) Write(p []byte) (int, error) {
+	t.end()
+	defer func() { t.end = t.registry.AwaitFormatting(t.mountpoint) }()
+	return t.ResponseWriter.Write(p)
 }
 
 // AlertOf returns the answer for an error. That for a tenant fits into RequestBytes, however much of the request it quotes.

@@ -311,7 +311,7 @@ func (o Options) authorized(r *http.Request, module string) (known *http.Request
 		result = backoff.Wrong
 	}
 	if o.Audit != nil {
-		o.record(known, Action{Command: r.Method + " " + r.URL.Path, Result: err.Error(), Failed: true, Denied: true})
+		o.record(known, Action{Command: fmt.Sprintf("%.20s %.200s", r.Method, r.URL.Path), Result: err.Error(), Failed: true, Denied: true})
 	}
 	return nil, 0
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/time/rate"
+
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/web"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
@@ -25,12 +27,20 @@ const (
 	maxAuditText    = 256
 )
 
+// Refused requests without a valid key are in nobody's quota of the log, so only refusalLines are logged in a second, after a burst.
+const (
+	refusalLines = 5
+	refusalBurst = 200
+)
+
 // Audit keeps and logs the actions of operators. Safe for concurrent use.
 type Audit struct {
 	log *logs.Log
 
 	mu                sync.Mutex
 	changes, refusals auditList
+	refusalLog        *rate.Limiter // nil until it is needed
+	notLogged         int64         // refusals since the last line about one
 }
 
 // auditList has the latest actions of each caller.
@@ -67,10 +77,16 @@ func (a *Audit) Record(x web.Action) {
 		a.log.Debug("admin command", line...)
 		return
 	}
+	logged, skipped := a.mayLog(x)
+	if skipped > 0 {
+		line = append(line, "not_logged", skipped)
+	}
 	a.log.Charge(x.Principal.Identity().Mountpoint, x.Caller, x.From, x.Command, x.Result)
-	if x.Failed {
+	switch {
+	case !logged:
+	case x.Failed:
 		a.log.Warn("admin action failed", line...)
-	} else {
+	default:
 		a.log.Info("admin action", line...)
 	}
 	a.mu.Lock()
@@ -83,6 +99,24 @@ func (a *Audit) Record(x web.Action) {
 	} else {
 		a.changes.add(x)
 	}
+}
+
+// mayLog reports whether an action is logged, and how many refusals before it were not.
+func (a *Audit) mayLog(x web.Action) (logged bool, skipped int64) {
+	if !x.Denied || !x.Principal.IsZero() {
+		return true, 0
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.refusalLog == nil {
+		a.refusalLog = rate.NewLimiter(refusalLines, refusalBurst)
+	}
+	if !a.refusalLog.Allow() {
+		a.notLogged++
+		return false, 0
+	}
+	skipped, a.notLogged = a.notLogged, 0
+	return true, skipped
 }
 
 // add appends an action. A full list loses the oldest one of the caller that has the most, in the mountpoint that has the most.

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
@@ -31,6 +32,25 @@ func TestAudit_Refused(t *testing.T) {
 	if rows := all.(admin.Table).Rows; len(rows) > 1+maxRefusals || rows[0][3] != "set max_qos=1" {
 		t.Errorf("%d rows, the first %v", len(rows), rows[0])
 	}
+}
+
+func TestAudit_RefusalsWithoutAKeyAreLimitedInTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var a Audit
+		refusal, lines := web.Action{Denied: true}, 0
+		for range 1000 {
+			if logged, _ := a.mayLog(refusal); logged {
+				lines++
+			}
+		}
+		if logged, _ := a.mayLog(web.Action{Changes: true}); !logged || lines != refusalBurst {
+			t.Errorf("%d refusals are logged; a change: %v", lines, logged)
+		}
+		<-time.After(time.Second)
+		if logged, skipped := a.mayLog(refusal); !logged || skipped != 1000-refusalBurst {
+			t.Errorf("after a second: %v, with %d not logged", logged, skipped)
+		}
+	})
 }
 
 func TestAudit_FloodReplacesOnlyItsOwnEntries(t *testing.T) {

@@ -36,3 +36,28 @@ func TestGate(t *testing.T) {
 		}
 	})
 }
+
+func TestGate_TryEnter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := Gate{Pool: All(new(ledger.Ledger).Pool(ledger.Budget{Limit: func() int64 { return 100 }}))}
+		alone := g.TryEnter("acme", 500)
+		if alone == nil || g.TryEnter("acme", 40) != nil {
+			t.Fatal("want room for one large call, and no other")
+		}
+		alone()
+		first := g.TryEnter("acme", 40)
+		go func() {
+			leave, _ := g.Enter(t.Context(), "acme", func() int64 { return 80 })
+			leave()
+		}()
+		synctest.Wait()
+		if g.TryEnter("acme", 1) != nil {
+			t.Error("a call has overtaken one that waits")
+		}
+		first()
+		synctest.Wait()
+		if g.TryEnter("acme", 1) == nil {
+			t.Error("the empty gate refuses")
+		}
+	})
+}

@@ -116,6 +116,33 @@ func TestRequest_CredentialExpires(t *testing.T) {
 	})
 }
 
+// slowDelivery is shortLogins with an on_deliver that takes two seconds for a response.
+type slowDelivery struct{ shortLogins }
+
+func (slowDelivery) OnDeliver(_ context.Context, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
+	if d.Message.Topic == "answer" && d.Client.Key.ClientID == "app" {
+		timetest.Sleep(2 * time.Second)
+	}
+	return hook.Accept, nil
+}
+
+func TestRequest_CredentialExpiresDuringOnDeliver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{brokertest.Hooks("short", slowDelivery{})},
+			Set: []string{"plugins.short=on", "http_pub.max_request_timeout=5"}})
+		c, _ := b.Connect(packet.Connect{ClientID: "d"})
+		c.Subscribe(0, "ask")
+		b.Set("allow_anonymous=off")
+		go func() {
+			c.Take()
+			c.Publish(packet.Publish{Topic: "answer", Payload: []byte("secret")})
+		}()
+		if w := b.HTTPRequest("client_id=app&topic=ask&response_topic=answer", "x"); w.Code != 401 {
+			t.Errorf("%d %s", w.Code, w.Body)
+		}
+	})
+}
+
 // revocable is a plugin that admits all clients until something reads from it.
 type revocable struct {
 	broker.Plugin

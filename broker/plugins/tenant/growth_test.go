@@ -8,6 +8,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -15,7 +16,9 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -39,7 +42,7 @@ type slowEnlarger struct {
 
 func (e *slowEnlarger) OnDeliver(context.Context, *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
 	e.calls.Add(1)
-	time.Sleep(time.Millisecond)
+	timetest.Sleep(time.Millisecond)
 	return hook.Accept, &hook.DeliverResult{Payload: &e.zeros}
 }
 
@@ -53,10 +56,16 @@ func (emptyMachine) DiskSpace(string) (free, size int64, err error) { return 1 <
 // startEnlarger starts a broker with 1 GB, the tenant acme and a plugin with some hooks.
 func startEnlarger(t *testing.T, hooks any, set ...string) *brokertest.Broker {
 	t.Helper()
+	return startWithPlugins(t, []broker.Plugin{brokertest.Hooks("enlarger", hooks)}, set...)
+}
+
+// startWithPlugins is startEnlarger for several plugins, of which the first is named enlarger.
+func startWithPlugins(t *testing.T, plugins []broker.Plugin, set ...string) *brokertest.Broker {
+	t.Helper()
 	watch := pressure.NewWithMeter(&brokertest.Config(t, "memory_limit=1GB", "min_free_disk=0").Pressure, "", nil, emptyMachine{})
 	t.Cleanup(watch.Close)
 	b := brokertest.Start(t, brokertest.Options{Pressure: watch, Network: &pipes{make(chan net.Conn), make(chan struct{})},
-		Plugins: []broker.Plugin{tenant.Plugin(), brokertest.Hooks("enlarger", hooks)},
+		Plugins: append(plugins, tenant.Plugin()),
 		Set:     append(set, "listener.tcp.default.mountpoint=acme", "plugins.enlarger=on", "plugins.enlarger.priority=1")})
 	says(t, b, "tenant add mountpoint=acme", "Done")
 	return b
@@ -144,4 +153,102 @@ func TestOnDeliverThatEnlargesMessages(t *testing.T) {
 			t.Errorf("%d calls for %d receivers", n, receivers)
 		}
 	})
+}
+
+// passingEnlarger replaces each payload by a megabyte, and passes the message on.
+type passingEnlarger struct{ zeros []byte }
+
+func (e passingEnlarger) AuthOnPublish(_ context.Context, p *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+	if p.Message.Topic != "publish" {
+		return hook.Accept, nil
+	}
+	return hook.Verdict{}, &hook.PublishResult{Payload: &e.zeros}
+}
+
+func (e passingEnlarger) OnDeliver(context.Context, *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
+	return hook.Verdict{}, &hook.DeliverResult{Payload: &e.zeros}
+}
+
+// slowChecker takes a second for each message, changes its topic, and records how many calls were in progress at once.
+type slowChecker struct {
+	mu         sync.Mutex
+	calls, top int
+}
+
+func (s *slowChecker) check() *string {
+	s.mu.Lock()
+	s.calls++
+	s.top = max(s.top, s.calls)
+	s.mu.Unlock()
+	timetest.Sleep(time.Second)
+	s.mu.Lock()
+	s.calls--
+	s.mu.Unlock()
+	return new("checked")
+}
+
+func (s *slowChecker) AuthOnPublish(context.Context, *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+	return hook.Accept, &hook.PublishResult{Topic: s.check()}
+}
+
+func (s *slowChecker) OnDeliver(context.Context, *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
+	return hook.Accept, &hook.DeliverResult{Topic: s.check()}
+}
+
+// blocking is a plugin whose hooks may wait.
+type blocking struct {
+	broker.Plugin
+	hooks any
+}
+
+func (p blocking) Hooks() hook.Plugin {
+	return hook.Plugin{Hooks: p.hooks, Blocks: func(string) bool { return true }}
+}
+
+// TestEnlargedMessagesThatWaitForAnotherHook: they take a 16th of memory_limit at most. Publishers are refused, and no receiver gets a message
+// that the second hook has not seen.
+func TestEnlargedMessagesThatWaitForAnotherHook(t *testing.T) {
+	const clients, most = 200, 64
+	for _, topic := range []string{"publish", "deliver"} {
+		t.Run(topic, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				second := new(slowChecker)
+				b := startWithPlugins(t, []broker.Plugin{brokertest.Hooks("enlarger", passingEnlarger{make([]byte, 1<<20)}), blocking{brokertest.Hooks("checker", nil), second}},
+					"plugins.checker=on", "plugins.checker.priority=2")
+				var all []*brokertest.Client
+				for i := range clients {
+					c, _ := b.Connect(clean(fmt.Sprint(i)))
+					c.Subscribe(mqtt.AtMostOnce, "deliver")
+					all = append(all, c)
+				}
+				if topic == "deliver" {
+					all[0].Send(&packet.Publish{Topic: topic})
+					for _, c := range all {
+						if m := c.Take(); m.Topic != "checked" || len(m.Payload) != 1<<20 {
+							t.Fatalf("got %s with %d bytes", m.Topic, len(m.Payload))
+						}
+					}
+				} else {
+					for _, c := range all {
+						c.Send(&packet.Publish{Topic: topic, QoS: 1, PacketID: 1})
+					}
+					refused := 0
+					for _, c := range all {
+						if brokertest.Next[*packet.Puback](c).Code == mqtt.QuotaExceeded {
+							refused++
+						}
+					}
+					if refused < clients-most || refused > clients-most/2 {
+						t.Errorf("%d of %d publishers are refused", refused, clients)
+					}
+				}
+				if second.top > most || second.top < most/2 {
+					t.Errorf("%d messages have waited at once", second.top)
+				}
+				if used := b.Ledger.Pool(ledger.Budget{Name: "hook_results"}).Used(); used != 0 {
+					t.Errorf("%d bytes are still charged", used)
+				}
+			})
+		})
+	}
 }

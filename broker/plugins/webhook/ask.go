@@ -37,26 +37,30 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 	take func(hook.Call, *schema.Answer) hook.Verdict) hook.Verdict {
 	var f fields
 	var v schema.Values
-	reserved := false
+	var leave func() // nil until memory is reserved for the request
+	unreserve := func() {
+		if leave != nil {
+			leave()
+			leave = nil
+		}
+	}
+	defer unreserve()
 	for _, t := range (*h.engine.targets.Load())[name] {
 		fill(&v)
 		if v.Message != nil && !t.Topics.Match(v.Message.Topic) {
 			continue
 		}
 		var a *answer
-		if !reserved {
+		if leave == nil {
 			a = h.cachedEarly(t, &v, fill)
 		}
-		if a == nil && !reserved {
-			leave, err := h.engine.reserve(ctx, t, &v, fill)
-			if err != nil {
+		var err error
+		if a == nil && leave == nil {
+			if leave, err = h.engine.reserve(ctx, t, &v, fill); err != nil {
 				return h.engine.failed(t, errNoMemory)
 			}
-			defer leave()
-			reserved = true
 		}
 		call := hook.Call{Point: hookOf(name).Point, Plugin: "webhooks", Began: time.Now()}
-		var err error
 		finish := func(error) {}
 		if a == nil {
 			if f == nil {
@@ -82,8 +86,9 @@ func (h *Hooks) ask(ctx context.Context, name string, fill func(*schema.Values),
 		if verdict.Decision != hook.Next {
 			return verdict
 		}
-		if verdict.Changed {
+		if verdict.Changed { // the next request may be larger
 			f = nil
+			unreserve()
 		}
 	}
 	return hook.Verdict{}
@@ -361,7 +366,7 @@ func (h *Hooks) OnDeliver(ctx context.Context, d *hook.Deliver) (hook.Verdict, *
 	for {
 		v, r := compose(h, ctx, nameFor(d.Client, "on_deliver"), d, (*schema.Values).OnDeliver,
 			func(a *schema.Answer) *hook.DeliverResult { return a.Deliver })
-		if v.Outage == 0 || d.Retry == nil {
+		if v.Outage != hook.PluginOutage || d.Retry == nil {
 			return v, r
 		}
 		select {

@@ -75,7 +75,7 @@ type targets map[string][]*target
 // Engine sends hooks to endpoints. Safe for concurrent use.
 type Engine struct {
 	decisions   fair.Gate
-	large       fair.Gate  // see Deps.LargeDecisions
+	large       fair.Gate // see Deps.LargeDecisions
 	responses   fair.Gate
 	requests    fair.Slots // of hooks that decide, by tenant and host
 	deps        Deps

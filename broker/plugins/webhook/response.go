@@ -25,8 +25,8 @@ const (
 	minTenantResponse   = 1 << 20
 )
 
-// responseCopies is about how many times its size a response needs: as read, in the buffer of the JSON decoder, as a string, and as a payload.
-const responseCopies = 5
+// responseCopies is about how many times its size a response needs: as read, in the growing buffer of the JSON decoder, as a string, and as a payload.
+const responseCopies = 8
 
 // unsizedReads is how many large responses without Content-Length a mountpoint reads from a host at a time.
 const unsizedReads = 2

@@ -783,6 +783,21 @@ var floods = []resource{
 		all.Wait()
 		return true
 	}, use: addRole, set: []string{"users.dynamic_security=on"}},
+	{name: "answers for a read-only key", exhaust: func(x *tenant) bool {
+		x.check(x.client().publish("t", bytes.Repeat([]byte("a://?a://"), 10_000), true))
+		viewer := *x
+		viewer.key = x.broker.Admin(x.t, "api-key", "create", "mountpoint=acme", "scope=view")[0]
+		var all sync.WaitGroup
+		for range 100 {
+			all.Go(func() {
+				for range 20 {
+					_ = viewer.do("retain/show?--payload") // it may find no memory
+				}
+			})
+		}
+		all.Wait()
+		return viewer.do("retain/show?--payload") == nil
+	}},
 	{name: "logged failures", exhaust: func(x *tenant) bool {
 		for i := range 20_000 {
 			c, _ := x.connect(packet.Connect{ClientID: "c", Will: &packet.Will{Topic: fmt.Sprintf("%-9000d#", i/2)}})

@@ -3,8 +3,10 @@
 package security
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -75,6 +77,41 @@ var scriptFloods = []resource{
 		}
 		x.check(x.client().publish("big", nil, false))
 		return timetest.Until(time.Minute, func() bool { return x.counted("connections_shed") > 100 })
+	}},
+	{name: "enlarged deliveries that wait for a second webhook", start: func(t *testing.T) []string {
+		slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			time.Sleep(2 * time.Second)
+			_, _ = io.WriteString(w, `{"result":"next"}`)
+		}))
+		t.Cleanup(slow.Close)
+		return append(enlargingWebhook("on_deliver_m5")(t), "webhooks.x.hook=on_deliver_m5", "webhooks.x.endpoint="+slow.URL, "webhooks.x.topic_filters=big")
+	}, exhaust: func(x *tenant) bool {
+		for range 600 {
+			c := x.client()
+			x.check(c.subscribe("big"))
+			go c.discard()
+		}
+		x.check(x.client().publish("big", nil, false))
+		return timetest.Until(time.Minute, func() bool { return x.counted("webhook_requests") > 600 }) && x.fills("hook_results")
+	}},
+	{name: "enlarged messages in flight of offline sessions", script: storesLabel + `hooks = {on_publish = remember,
+		on_deliver = function(m) if m.topic:sub(1, 4) == "big/" then return {payload = label(m) .. m.payload} end end}`, exhaust: func(x *tenant) bool {
+		const messages, size = 50, 120_000
+		publisher := x.client()
+		x.check(publisher.publish("label", noise[:size], false))
+		for i := range 2 * memoryLimit / size / messages {
+			topic := fmt.Sprint("big/", i)
+			c, err := x.connect(packet.Connect{SessionExpiry: 3600})
+			x.check(cmp.Or(err, c.subscribe(topic)))
+			for range messages {
+				x.check(publisher.publish(topic, nil, false))
+			}
+			c.Timeout = time.Second // a confined session gets one message at a time
+			refused(messages, func(int) error { _, err := c.Receive(); return err })
+			_ = c.Close()
+		}
+		return x.counted("bytes_sent") > memoryLimit/2
 	}},
 	{name: "fields from on_sink", script: storesLabel + `hooks = {on_publish = remember, on_sink = function(m) return {fields = {label = label(m)}} end}`,
 		start: func(t *testing.T) []string { return liveSinks(t, 1, "topic=t", "field.label=hook") },

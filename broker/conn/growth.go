@@ -1,0 +1,62 @@
+package conn
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/fair"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
+)
+
+// freeGrowth is the hook.Growth.Free, in bytes, that the charge for a worker covers.
+const freeGrowth = workerBytes / 2
+
+// growthGate limits the hook.Growth of tenants for one hook.
+type growthGate struct {
+	fair.Gate
+	reserve func(mountpoint string, bytes int) (release func()) // TryEnter; a method value for each message would be allocated
+}
+
+// openGrowth opens the pool of the gates. Publishers have a gate of their own, because they are refused while others wait in it.
+func (s *Server) openGrowth(l *ledger.Ledger) {
+	pool := l.Pool(ledger.Budget{Name: "hook_results", Resource: ledger.Memory, Limit: s.partOfMemory(16)})
+	for _, g := range []*growthGate{&s.publishGrowth, &s.deliverGrowth} {
+		g.Pool, g.reserve = fair.All(pool), g.TryEnter
+	}
+}
+
+// noRoomToGrow refuses a message whose hook.Growth was refused.
+var noRoomToGrow = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, Outage: hook.MemoryOutage,
+	Reason: "the tenant's enlarged messages that wait for further hooks take its share of memory (see ledger show pool=hook_results); " +
+		"publish more slowly, or raise memory_limit"}
+
+// limitGrowth applies the limits of a tenant's input to what hooks add to a message. It returns a refusal, or mod with the pause of the client.
+// A will is exempt: its session is charged with it, and it is authorized again after it has been enlarged.
+func (s *Server) limitGrowth(q *hook.Publish, mod *hook.PublishResult) (_ *hook.PublishResult, refusal *hook.Verdict) {
+	m := q.Message
+	if q.Will || mod.Topic == nil && mod.Payload == nil && mod.Properties == nil || s.Tenants.Of(m.Mountpoint) == nil {
+		return mod, nil
+	}
+	now, changed := time.Now(), *m
+	mod.Apply(now, &changed)
+	grown := changed.Size() - m.Size()
+	_, limit := s.Pressure.Memory()
+	if grown <= minPacedInput || limit <= 0 {
+		return mod, nil
+	}
+	if most := s.TenantMessageSize(m.Mountpoint); int64(changed.Size()) > 2*max(most, int64(m.Size())) { // an in-process client may send more
+		return nil, &hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, Reason: fmt.Sprintf(
+			"a hook has enlarged the message to %d bytes, more than twice the %d that follow from memory_limit for a tenant", changed.Size(), most)}
+	}
+	wait, ok := s.Tenants.Pacer(m.Mountpoint).PaceGrowth(now, grown, limit)
+	if !ok {
+		return nil, &hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, Outage: hook.MemoryOutage,
+			Reason: "hooks enlarge the tenant's messages faster than memory_limit permits; publish more slowly, or raise the limit"}
+	}
+	s.Pressure.AddReceived(grown)
+	paced := *mod // it may be cached
+	paced.Throttle = max(paced.Throttle, wait)
+	return &paced, nil
+}
