@@ -466,7 +466,7 @@ func (s *Server) mayPublishState(ctx context.Context, chain *hook.Chain,
 	if bridge == q.Client.Key.ClientID {
 		return hook.Verdict{Decision: hook.OK, Reason: "a client may publish the bridge state of its own client identifier"}, nil
 	}
-	if v, mod := s.askPublish(ctx, chain, q); v.Decision == hook.OK {
+	if v, mod := s.askPublish(ctx, chain, q); v.Decision == hook.OK || failed(&v) {
 		return v, mod
 	}
 	v := reservedTopic

@@ -68,6 +68,8 @@ func (m *Machine) refusesAgain(now time.Time, f *inflight) (reason mqtt.DropReas
 		return mqtt.DropNoPermission, true
 	case f.sent == withheld:
 		return mqtt.DropHook, true
+	case f.undecided() && m.needsVerdicts: // the hook may make it fit
+		return reason, false
 	default:
 		return mqtt.DropTooLarge, !m.fits(now, &f.item.Delivery, f.out())
 	}

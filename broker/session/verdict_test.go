@@ -52,12 +52,15 @@ func TestVerdicts_Quota(t *testing.T) {
 	}
 }
 
-// TestVerdicts_LargeReplacementIsSpilled: an offline session does not keep it, and the original is not sent in its place.
+// TestVerdicts_LargeReplacementIsSpilled: an offline session does not keep it, and the original is neither sent in its place nor
+// dropped for its size.
 func TestVerdicts_LargeReplacementIsSpilled(t *testing.T) {
 	m, st := withVerdicts(t, nil)
 	st.Expiry = store.Forever
 	var b store.Batch
-	m.Deliver(t0, message(1, mqtt.AtLeastOnce), &b)
+	it := message(1, mqtt.AtLeastOnce)
+	it.Message = &mqtt.Message{Topic: "a/b", Payload: make([]byte, 100_000), QoS: mqtt.AtLeastOnce}
+	m.Deliver(t0, it, &b)
 	q, _ := m.Undecided()
 	m.Decide(t0, q, Verdict{Message: &mqtt.Message{Topic: "new", Payload: make([]byte, 10_000)}}, &b)
 	st.SpillInflight()
@@ -65,10 +68,17 @@ func TestVerdicts_LargeReplacementIsSpilled(t *testing.T) {
 		t.Errorf("%d bytes are kept", n)
 	}
 	next, _ := withVerdicts(t, nil)
+	next.maxPacket = 20_000
 	next.Accept(t0, st, Accepted{SessionPresent: true}, &b)
 	next.Flow(t0, &b)
-	if q, ok := next.Undecided(); !ok || !q.Sent || len(received(t, next)) != 1 {
-		t.Error("the message is sent again without a verdict")
+	q, ok := next.Undecided()
+	if !ok || !q.Sent || len(received(t, next)) != 1 {
+		t.Fatal("the message is sent again or dropped without a verdict")
+	}
+	next.Decide(t0, q, Verdict{Message: &mqtt.Message{Topic: "new"}}, &b)
+	next.Flow(t0, &b)
+	if got := received(t, next); len(got) != 1 || got[0].(*packet.Publish).Topic != "new" {
+		t.Errorf("got %v", got)
 	}
 }
 

@@ -231,8 +231,10 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 	r := &response{mountpoint: v.Key.Mountpoint}
 	body := f.body()
 	err = e.call(ctx, t, tenant, body, r)
-	for err == errNoMemory && !authorizes(t.Hook) && !e.isRetried(t) && !v.Client.Ended() { // a failure would skip the hook
+	for again := err == errNoMemory && !authorizes(t.Hook) && !e.isRetried(t); again && !v.Client.Ended(); { // a failure would skip the hook
+		r.release()
 		err = e.call(ctx, t, tenant, body, r)
+		again = err == errNoMemory || errors.Is(err, fair.ErrBusy) // other responses that wait have the connections
 	}
 	if err == nil {
 		a, err = readAnswer(r.body, e.deps.VerneMQ)

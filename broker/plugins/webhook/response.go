@@ -44,6 +44,7 @@ type response struct {
 func (r *response) release() {
 	if r.leave != nil {
 		r.leave()
+		r.leave = nil
 	}
 }
 
@@ -55,15 +56,16 @@ func (e *Engine) read(ctx context.Context, t *target, resp *http.Response, r *re
 		return plain(err)
 	}
 	most, tooLong := e.responseLimit(t, r.mountpoint)
-	size := resp.ContentLength
+	size, began := resp.ContentLength, time.Now()
 	if size < 0 { // it must be read to know its charge
 		release, err := e.awaitShare(ctx, t, r.mountpoint+"\x00read", unsizedReads)
 		if err != nil {
 			return errNoMemory
 		}
 		defer release()
+		waited := time.Since(began)
 		if r.body, err = io.ReadAll(io.LimitReader(io.MultiReader(bytes.NewReader(r.body), resp.Body), most+1)); err != nil {
-			return plain(err)
+			return readError(ctx, err, waited)
 		}
 		size = int64(len(r.body))
 	}
@@ -73,9 +75,17 @@ func (e *Engine) read(ctx context.Context, t *target, resp *http.Response, r *re
 	if r.leave, err = e.responses.Enter(ctx, r.mountpoint, func() int64 { return responseCopies * size }); err != nil {
 		return errNoMemory
 	}
-	read := len(r.body)
+	read, waited := len(r.body), time.Since(began)
 	r.body = slices.Grow(r.body, int(size)-read)[:size]
 	_, err = io.ReadFull(resp.Body, r.body[read:])
+	return readError(ctx, err, waited)
+}
+
+// readError returns the error for that of reading a body, which may be nil. A timeout is not the endpoint's if the response has waited for memory.
+func readError(ctx context.Context, err error, waited time.Duration) error {
+	if err != nil && ctx.Err() != nil && waited >= 10*time.Millisecond {
+		return errNoMemory
+	}
 	return plain(err)
 }
 
