@@ -226,6 +226,9 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 		}
 		will, v, mod := in.conn.srv.MayWill(context.Background(), now, in.chain, in.conn.info, p.Will, reg.Expiry,
 			in.conn.recorder(p.Will.Topic))
+		if will != nil && mod != nil && !in.conn.holdGrowth(len(p.Will.Topic)+len(p.Will.Payload)+len(p.Will.Properties), will.Message.Size()) {
+			v = noRoomToGrow
+		}
 		if v.Decision != hook.OK {
 			in.conn.logRefusal("will", p.Will.Topic, v)
 			in.conn.refuse(now, v)
@@ -403,6 +406,8 @@ func (in *reader) callOnAuth(now time.Time, a *hook.Auth, login LoginAttempt) {
 	case p != nil:
 		x.connect, x.last, x.expires = nil, r.Data, r.Expires
 		err = in.conn.m.Authenticated(session.Step{})
+	case in.conn.m.CredentialExpired(time.Now()): // its deliveries may be suspended already
+		err = in.conn.m.Deadline(time.Now())
 	default:
 		err = in.conn.m.Authenticated(next)
 		in.conn.m.SetExpiry(now, r.Expires)

@@ -46,7 +46,7 @@ func (c *Conn) checkDeadlines(now time.Time) error {
 		c.srv.Metrics.SocketCloseTimeout.Inc(1)
 		return mqtt.Errorf("conn: connect", mqtt.MaximumConnectTime, "no complete CONNECT within mqtt_connect_timeout")
 	}
-	c.checkPermissions()
+	c.checkPermissions(now)
 	c.limitBatches()
 	err := c.m.Deadline(now)
 	var e *mqtt.Error

@@ -29,8 +29,33 @@ func (s *Server) openGrowth(l *ledger.Ledger) {
 
 // noRoomToGrow refuses a message whose hook.Growth was refused.
 var noRoomToGrow = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, Outage: hook.MemoryOutage,
-	Reason: "the tenant's enlarged messages that wait for further hooks take its share of memory (see ledger show pool=hook_results); " +
+	Reason: "the tenant's enlarged messages that wait for further hooks or for their turn take its share of memory (see ledger show pool=hook_results); " +
 		"publish more slowly, or raise memory_limit"}
+
+// enterGrowth charges what hooks have added to a message that had before bytes, which may then wait for a turn, a stamp or a commit.
+// It returns nil if the tenant has no room for that.
+func (s *Server) enterGrowth(mountpoint string, before, after int) (leave func()) {
+	if after-before <= freeGrowth || s.Tenants.Of(mountpoint) == nil {
+		return func() {}
+	}
+	return s.publishGrowth.TryEnter(mountpoint, after-before)
+}
+
+// holdGrowth is enterGrowth until the connection has finished its present packets. Called without the lock, while it handles one.
+func (c *Conn) holdGrowth(before, after int) bool {
+	if after-before <= freeGrowth {
+		return true
+	}
+	leave := c.srv.enterGrowth(c.info.Key.Mountpoint, before, after)
+	if leave == nil {
+		return false
+	}
+	defer c.unlock(c.lock())
+	if c.Idle(leave) {
+		leave()
+	}
+	return true
+}
 
 // limitGrowth applies the limits of a tenant's input to what hooks add to a message. It returns a refusal, or mod with the pause of the client.
 // A will is exempt: its session is charged with it, and it is authorized again after it has been enlarged.

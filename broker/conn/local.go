@@ -360,7 +360,14 @@ func (c *Local) Publish(ctx context.Context, m *mqtt.Message) (deliveries int, e
 		return 0, c.srv.callService(ctx, service, c.info, m.Payload)
 	}
 	if mod != nil {
+		sent := *m
 		mod.Apply(now, m)
+		leave := c.srv.enterGrowth(c.info.Key.Mountpoint, sent.Size(), m.Size())
+		if leave == nil {
+			*m = sent
+			return 0, c.refusePublish(m, noRoomToGrow)
+		}
+		defer leave()
 		c.srv.paces.throttle(now, c.info, mod.Throttle)
 	}
 	if !c.srv.mayAcknowledge(qos) {

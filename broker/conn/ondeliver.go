@@ -226,7 +226,7 @@ func (c *Conn) applyVerdict(q session.Undecided, a session.Verdict, write bool) 
 	cl := c.lock()
 	if !c.ended {
 		c.lendBuffer()
-		c.checkPermissions()
+		c.checkPermissions(now)
 		c.m.Decide(now, q, a, &c.buf.own)
 		if write {
 			after = c.flush(now)

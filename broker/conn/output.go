@@ -18,7 +18,7 @@ func (c *Conn) Deliver(now time.Time, it mqtt.Queued, admitted bool, b *store.Ba
 	if c.ended {
 		return false
 	}
-	c.checkPermissions()
+	c.checkPermissions(now)
 	c.writeIfNearlyFull()
 	if c.pending != nil && c.pending.live != nil && it.Message.Retain && len(c.pending.live) < maxLiveTopics {
 		c.pending.live[liveKey(it.Message)] = liveSum(it.Message)
@@ -45,7 +45,7 @@ func (c *Conn) DeliverBurst(now time.Time, burst *packet.Burst, d mqtt.Delivery)
 	if c.ended {
 		return false
 	}
-	c.checkPermissions()
+	c.checkPermissions(now)
 	c.writeIfNearlyFull()
 	c.m.RequireVerdicts(c.needsVerdict(burst.Template.Topic))
 	if !c.m.TakesBurst(now, burst, d) {
@@ -157,7 +157,7 @@ func (c *Conn) flushWithin(now time.Time, checks time.Duration) (after func()) {
 		return c.tryClose(now, false)
 	}
 	assigns := false
-	c.checkPermissions()
+	c.checkPermissions(now)
 	c.requireVerdicts()
 	c.limitBatches()
 	for writes := 0; !c.ended; writes++ {

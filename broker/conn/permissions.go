@@ -76,7 +76,10 @@ func (e *epochs) changed(c *hook.Client, since uint32) bool {
 }
 
 // checkPermissions suspends the session if the client may have lost a permission. Called with the lock held.
-func (c *Conn) checkPermissions() {
+func (c *Conn) checkPermissions(now time.Time) {
+	if c.m.CredentialExpired(now) { // the timer that ends the connection may be late, for example in a process that was frozen
+		c.m.Suspend()
+	}
 	if c.epoch != c.srv.epochs.current.Load() {
 		c.recheckPermissions()
 	}

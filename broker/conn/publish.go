@@ -187,8 +187,15 @@ func (in *reader) askPlugins(now time.Time, pub *publication) bool {
 			return false
 		}
 	}
-	if mod != nil {
-		in.modify(now, m, mod)
+	if mod == nil {
+		return true
+	}
+	sent := *m
+	in.modify(now, m, mod)
+	if !in.conn.holdGrowth(sent.Size(), m.Size()) {
+		*m = sent
+		in.refusePublish(now, pub.slot, m, noRoomToGrow, false)
+		return false
 	}
 	return true
 }

@@ -228,6 +228,11 @@ func (m *Machine) SetExpiry(now, expires time.Time) {
 	}
 }
 
+// CredentialExpired reports whether the time of SetExpiry has come. Deadline then ends the connection.
+func (m *Machine) CredentialExpired(now time.Time) bool {
+	return m.extra != nil && m.extra.expires != 0 && m.Since(now) >= m.extra.expires
+}
+
 // Since returns t relative to the opening of the connection.
 func (m *Machine) Since(t time.Time) time.Duration { return t.Sub(m.opened) }
 
@@ -245,7 +250,7 @@ func (m *Machine) Deadline(now time.Time) error {
 	if m.phase < Connected || m.phase == Ended {
 		return nil
 	}
-	if x := m.extra; x != nil && x.expires != 0 && m.Since(now) >= x.expires {
+	if m.CredentialExpired(now) {
 		return mqtt.Errorf("session: authentication", mqtt.MaximumConnectTime, "the client's credential has expired")
 	}
 	if ka := m.keepAliveLimit(); ka > 0 && m.Since(now)-m.lastReceive >= ka {

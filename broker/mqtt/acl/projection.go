@@ -24,27 +24,20 @@ func (c *compiler) projection(list []keyed, from, depth int) (projected []keyed)
 	if from > 0 && !slices.ContainsFunc([]byte(list[0].key[from:depth]), endsName) { // its parent is at the same level
 		return nil
 	}
-	names := map[string]bool{}
-	for _, e := range list {
-		if e.scope&c.overlapping == 0 {
-			continue
-		}
-		end := depth
-		for !endsName(e.key[end]) {
-			end++
-		}
-		if len(names) <= fewNames {
-			names[e.key[depth:end]] = true
-		}
-		e.key, e.scope = e.key[end:], e.scope&c.overlapping
-		projected = append(projected, e)
-	}
-	all := len(projected)
-	if len(names) < 2 || all <= fewNames {
+	names, all, longest := c.countNames(list, depth)
+	// The entries of one name stay distinct. Without this check, rules that branch off one by one would be sorted again at each level.
+	if names < 2 || all <= fewNames || names <= fewNames && longest > all/2 {
 		return nil
 	}
+	projected = make([]keyed, 0, all)
+	for _, e := range list {
+		if e.scope&c.overlapping != 0 {
+			e.key, e.scope = e.key[nameEnd(e.key, depth):], e.scope&c.overlapping
+			projected = append(projected, e)
+		}
+	}
 	projected = sortKeyed(projected)
-	if len(names) <= fewNames && len(projected) > all/2 {
+	if names <= fewNames && len(projected) > all/2 {
 		return nil
 	}
 	if len(projected) > c.budget {
@@ -53,6 +46,35 @@ func (c *compiler) projection(list []keyed, from, depth int) (projected []keyed)
 	}
 	c.budget, c.projected = c.budget-len(projected), c.projected+len(projected)
 	return projected
+}
+
+// countNames examines the entries that a projection would have. It returns the number of their names at depth, up to fewNames+1, the
+// number of entries, and the length of the longest run with one name.
+func (c *compiler) countNames(list []keyed, depth int) (names, all, longest int) {
+	seen, last, run := make([]string, 0, fewNames+1), "", 0
+	for i := range list {
+		e := &list[i]
+		if e.scope&c.overlapping == 0 {
+			continue
+		}
+		if name := e.key[depth:nameEnd(e.key, depth)]; all == 0 || name != last {
+			last, run = name, 0
+			if len(seen) <= fewNames && !slices.Contains(seen, name) {
+				seen = append(seen, name)
+			}
+		}
+		all, run = all+1, run+1
+		longest = max(longest, run)
+	}
+	return len(seen), all, longest
+}
+
+// nameEnd returns the end of the level of a key that has the byte at an index.
+func nameEnd(key string, i int) int {
+	for !endsName(key[i]) {
+		i++
+	}
+	return i
 }
 
 // endsName reports whether a byte of a key may end a level. Mosquitto's placeholders can have a slash.

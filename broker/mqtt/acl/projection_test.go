@@ -75,3 +75,14 @@ func TestProjection_MemoryIsBounded(t *testing.T) {
 		t.Errorf("%d bytes of further nodes, reported as %d", nodes, added)
 	}
 }
+
+// BenchmarkCompile_Comb has rules of which one branches off at each level.
+func BenchmarkCompile_Comb(b *testing.B) {
+	entries := make([]Entry, 290)
+	for i := range entries {
+		entries[i] = Entry{Filter: strings.Repeat("/", i) + "x", Kinds: 1, Rank: int32(i)}
+	}
+	for b.Loop() {
+		CompileOverlapping(entries, 1)
+	}
+}

@@ -24,7 +24,10 @@ type StoredQueue struct {
 }
 
 // Budget is how many more bytes of messages Read may load. Safe for concurrent use; nil is unlimited.
-type Budget struct{ left atomic.Int64 }
+type Budget struct {
+	left  atomic.Int64
+	spent atomic.Bool // a message has not fitted
+}
 
 // Shares of memory_limit for the messages that are loaded with sessions.
 const (
@@ -49,6 +52,7 @@ func (b *Budget) take(m *mqtt.Message) bool {
 		return true
 	}
 	b.left.Add(int64(m.Size()))
+	b.spent.Store(true)
 	return false
 }
 
@@ -68,7 +72,8 @@ func Read(rec *store.Session, read store.QueueReader, limits queue.Limits, budge
 		}
 		k.Sent = max(k.Sent, k.sentBelow)
 	}
-	loads := limits.LIFO || rec.InShareGroup()
+	// Otherwise each of thousands of sessions could read the same large message, only to find no room for it.
+	loads := limits.LIFO || rec.InShareGroup() && (budget == nil || !budget.spent.Load())
 	if k.More == 0 || k.Sent == 0 && !loads {
 		return k, nil
 	}

@@ -116,3 +116,24 @@ func TestRestore_StoresInferredIdentifiers(t *testing.T) {
 		t.Errorf("identifiers are stored for the messages %v", log.numbers)
 	}
 }
+
+// TestRead_SpentBudget: once a message has not fitted, members of share groups do not read their backlogs in vain.
+func TestRead_SpentBudget(t *testing.T) {
+	reads := 0
+	read := func(f func(store.Entry) bool) ([]uint16, error) {
+		reads++
+		f(store.Entry{Queued: mqtt.Queued{Number: 1, Message: &mqtt.Message{Payload: make([]byte, 1000)}, Delivery: mqtt.Delivery{QoS: mqtt.AtLeastOnce}}})
+		return nil, nil
+	}
+	budget := new(Budget)
+	budget.left.Store(2500)
+	rec := &store.Session{Queue: &store.Summary{Messages: 1, Bytes: 1000, Last: 1}, Subscriptions: []mqtt.Subscription{{Filter: "t", ShareName: "g"}}}
+	for range 100 {
+		if k, err := Read(rec, read, queue.Limits{}, budget); err != nil || len(k.Entries)+k.More != 1 {
+			t.Fatalf("%+v, %v", k, err)
+		}
+	}
+	if reads != 3 {
+		t.Errorf("%d queues were read", reads)
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,6 +50,23 @@ var scriptFloods = []resource{
 	{name: "messages that auth_on_publish enlarges", script: storesLabel + `hooks = {on_publish = remember,
 		auth_on_publish = function(m) if m.topic:sub(1, 4) == "big/" then return {payload = label(m) .. m.payload} end end}`,
 		exhaust: (*tenant).amplify},
+	{name: "enlarged wills that wait for their turn", script: storesLabel + `hooks = {on_publish = remember,
+		auth_on_publish = function(m) if m.topic == "will" then return {payload = label(m)} end end}`, exhaust: func(x *tenant) bool {
+		x.check(x.client().publish("label", noise, false))
+		var all sync.WaitGroup
+		var accepted atomic.Int32
+		for range 800 {
+			all.Go(func() {
+				for range 3 {
+					if _, err := x.connect(packet.Connect{ClientID: "c", SessionExpiry: 60, Will: &packet.Will{Topic: "will", QoS: 1}}); err == nil {
+						accepted.Add(1)
+					}
+				}
+			})
+		}
+		all.Wait()
+		return accepted.Load() > 0
+	}},
 	{name: "messages that on_deliver enlarges", script: storesLabel + `hooks = {on_publish = remember,
 		on_deliver = function(m) if m.topic:sub(1, 4) == "big/" then return {payload = label(m) .. m.payload} end end}`,
 		exhaust: (*tenant).amplify},
