@@ -226,7 +226,7 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 		}
 		will, v, mod := in.conn.srv.MayWill(context.Background(), now, in.chain, in.conn.info, p.Will, reg.Expiry,
 			in.conn.recorder(p.Will.Topic))
-		if will != nil && mod != nil && !in.conn.holdGrowth(len(p.Will.Topic)+len(p.Will.Payload)+len(p.Will.Properties), will.Message.Size()) {
+		if will != nil && mod != nil && !in.conn.holdWillGrowth(p.Will, will.Message) {
 			v = noRoomToGrow
 		}
 		if v.Decision != hook.OK {
@@ -407,7 +407,7 @@ func (in *reader) callOnAuth(now time.Time, a *hook.Auth, login LoginAttempt) {
 		x.connect, x.last, x.expires = nil, r.Data, r.Expires
 		err = in.conn.m.Authenticated(session.Step{})
 	case in.conn.m.CredentialExpired(time.Now()): // its deliveries may be suspended already
-		err = in.conn.m.Deadline(time.Now())
+		err = in.conn.checkDeadlines(time.Now())
 	default:
 		err = in.conn.m.Authenticated(next)
 		in.conn.m.SetExpiry(now, r.Expires)

@@ -8,6 +8,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
 // freeGrowth is the hook.Growth.Free, in bytes, that the charge for a worker covers.
@@ -55,6 +56,11 @@ func (c *Conn) holdGrowth(before, after int) bool {
 		leave()
 	}
 	return true
+}
+
+// holdWillGrowth is holdGrowth for a will as it was sent and as hooks have left it.
+func (c *Conn) holdWillGrowth(sent *packet.Will, m *mqtt.Message) bool {
+	return c.holdGrowth(len(sent.Topic)+len(sent.Payload)+len(sent.Properties), len(m.Topic)+len(m.Payload)+len(m.Properties))
 }
 
 // limitGrowth applies the limits of a tenant's input to what hooks add to a message. It returns a refusal, or mod with the pause of the client.

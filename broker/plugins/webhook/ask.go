@@ -240,7 +240,7 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 		a, err = readAnswer(r.body, e.deps.VerneMQ)
 	}
 	finish = func(err error) {
-		r.release()
+		defer r.release()
 		t.finish(err)
 		if err == nil && cacheable && r.age > 0 && a.cacheable() && len(r.body) <= maxCachedAnswer && memory.Reserve(cachedBytes(r.body)) == nil {
 			e.cache.put(time.Now(), t.cacheKey(f), s, a, r.age, memory)

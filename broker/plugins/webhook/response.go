@@ -40,12 +40,12 @@ type response struct {
 	leave      func()        // releases the charge; nil if there is none
 }
 
-// release releases the charge, once the body is decoded.
+// release releases the body and its charge.
 func (r *response) release() {
 	if r.leave != nil {
 		r.leave()
-		r.leave = nil
 	}
+	r.leave, r.body = nil, nil
 }
 
 // read reads the body of resp into r. A large one stays in the socket until its mountpoint has memory for it; the error is errNoMemory if ctx
@@ -65,7 +65,7 @@ func (e *Engine) read(ctx context.Context, t *target, resp *http.Response, r *re
 		defer release()
 		waited := time.Since(began)
 		if r.body, err = io.ReadAll(io.LimitReader(io.MultiReader(bytes.NewReader(r.body), resp.Body), most+1)); err != nil {
-			return readError(ctx, err, waited)
+			return t.readError(ctx, err, waited)
 		}
 		size = int64(len(r.body))
 	}
@@ -78,12 +78,13 @@ func (e *Engine) read(ctx context.Context, t *target, resp *http.Response, r *re
 	read, waited := len(r.body), time.Since(began)
 	r.body = slices.Grow(r.body, int(size)-read)[:size]
 	_, err = io.ReadFull(resp.Body, r.body[read:])
-	return readError(ctx, err, waited)
+	return t.readError(ctx, err, waited)
 }
 
-// readError returns the error for that of reading a body, which may be nil. A timeout is not the endpoint's if the response has waited for memory.
-func readError(ctx context.Context, err error, waited time.Duration) error {
-	if err != nil && ctx.Err() != nil && waited >= 10*time.Millisecond {
+// readError returns the error for that of reading a body, which may be nil. A timeout is not the endpoint's if the response has spent
+// much of the time waiting for memory.
+func (t *target) readError(ctx context.Context, err error, waited time.Duration) error {
+	if err != nil && ctx.Err() != nil && waited >= t.Timeout/4 {
 		return errNoMemory
 	}
 	return plain(err)
