@@ -78,7 +78,7 @@ func (s *Server) limitGrowth(q *hook.Publish, mod *hook.PublishResult) (_ *hook.
 		return mod, nil
 	}
 	if most := s.TenantMessageSize(m.Mountpoint); int64(changed.Size()) > 2*max(most, int64(m.Size())) { // an in-process client may send more
-		return nil, &hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, Reason: fmt.Sprintf(
+		return nil, &hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, AboveLimit: true, Reason: fmt.Sprintf(
 			"a hook has enlarged the message to %d bytes, more than twice the %d that follow from memory_limit for a tenant", changed.Size(), most)}
 	}
 	wait, ok := s.Tenants.Pacer(m.Mountpoint).PaceGrowth(now, grown, limit)

@@ -413,7 +413,7 @@ func (in *reader) storePacketID(slot session.Slot) {
 
 // refusePublish answers a refused PUBLISH. 5.0 clients get the reason code. 3.1.1 clients are
 // disconnected; 3.1 clients and bridges get an acknowledgement. The configuration can change both.
-// With quiet all 3.x clients get an acknowledgement. After the failure of a plugin, or above a quota, none does.
+// With quiet all 3.x clients get an acknowledgement. After the failure of a plugin, or above a limit of the broker, none does.
 //
 // Spec: MQTT 5.0 §3.4.2.1; MQTT 3.1.1 §3.3.5 [MQTT-3.3.5-2].
 func (in *reader) refusePublish(now time.Time, slot session.Slot, m *mqtt.Message, v hook.Verdict, quiet bool) {
@@ -424,7 +424,7 @@ func (in *reader) refusePublish(now time.Time, slot session.Slot, m *mqtt.Messag
 	again := closes && in.conn.srv.Journal.Refused(in.conn.info.Key, "publish", m.Topic, now.Add(-repeatTime))
 	in.conn.recordRefusal("publish", m.Topic, code, v)
 	err := in.conn.undecided("publish", m.Topic, &v)
-	if err == nil && code == mqtt.QuotaExceeded && !in.conn.v5() {
+	if err == nil && v.AboveLimit && !in.conn.v5() {
 		err = mqtt.Errorf("conn: publish", code, "refused on topic %q: %s", m.Topic, v.Reason)
 	}
 	closes = closes || err != nil && m.QoS > mqtt.AtMostOnce

@@ -419,7 +419,7 @@ func (s *Server) mayUsePattern(mountpoint, filter string) error {
 // of bytes for one that has five on the wire.
 const maxTenantProperties = 1000
 
-var manyProperties = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
+var manyProperties = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, AboveLimit: true,
 	Reason: fmt.Sprintf("a message of a tenant may have %d properties", maxTenantProperties)}
 
 // exceedsProperties reports whether a message must be refused with manyProperties.
@@ -449,7 +449,7 @@ func (s *Server) refuseNames(c *hook.Client) *hook.Verdict {
 	return nil
 }
 
-var longRetainedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
+var longRetainedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, AboveLimit: true,
 	Reason: fmt.Sprintf("the topic of a tenant's retained message may have %d bytes", tenancy.MaxKey)}
 
 var longWillTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
@@ -459,7 +459,7 @@ var longWillTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
 // one entry of its replicated log, and the commits of all tenants wait behind that.
 const maxClusterRetained = 1 << 20
 
-var largeRetained = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded,
+var largeRetained = hook.Verdict{Decision: hook.Deny, Code: mqtt.QuotaExceeded, AboveLimit: true,
 	Reason: fmt.Sprintf("in a cluster, a tenant's retained message may have %d bytes of payload and properties; split it, or publish it without RETAIN",
 		maxClusterRetained)}
 
