@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
@@ -18,6 +19,14 @@ import (
 
 // Hooks returns a plugin that has nothing but hooks, which implement interfaces of package hook.
 func Hooks(name string, hooks any) broker.Plugin { return hooksOnly{name, hooks} }
+
+// ShortLogins are hooks that accept each client with a credential that expires after a second.
+type ShortLogins struct{}
+
+// AuthOnRegister implements the hook.
+func (ShortLogins) AuthOnRegister(context.Context, *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	return hook.Accept, &hook.RegisterResult{Expires: time.Now().Add(time.Second)}
+}
 
 type hooksOnly struct {
 	name  string

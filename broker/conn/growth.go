@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -26,6 +27,16 @@ func (s *Server) openGrowth(l *ledger.Ledger) {
 	for _, g := range []*growthGate{&s.publishGrowth, &s.deliverGrowth} {
 		g.Pool, g.reserve = fair.All(pool), g.TryEnter
 	}
+}
+
+// await sets the hook.Growth of a delivery, after it has waited for room for a result of the given bytes. It fails if the client leaves first.
+func (g *growthGate) await(ctx context.Context, d *hook.Deliver, bytes int) (err error) {
+	growth := hook.Growth{Reserve: g.reserve, Free: bytes}
+	if bytes > freeGrowth {
+		growth.Release, err = g.Enter(d.Client.WaitContext(ctx), d.Message.Mountpoint, func() int64 { return int64(bytes) })
+	}
+	*d.Growth() = growth
+	return err
 }
 
 // noRoomToGrow refuses a message whose hook.Growth was refused.

@@ -13,62 +13,46 @@ import (
 // MayDeliver decides whether a client gets a message. as replaces the message, unless it is nil.
 //
 // on_deliver may make a copy for each receiver, so it is paced (tenancy.Pacer.AwaitCopy), and MayDeliver may wait. A result that is larger than
-// the message is known too late for that. If the copies are ahead of their rate, it is discarded, and the hook is asked again in its turn.
+// the message is known too late for that. If the copies are ahead of their rate, or a tenant has no room for the hook.Growth, the result is
+// discarded. The hooks are asked again when a result of that size has both its turn and room.
 func (s *Server) MayDeliver(ctx context.Context, chain *hook.Chain, d *hook.Deliver) (v hook.Verdict, as *mqtt.Message) {
 	return s.mayDeliver(ctx, chain, d, true)
 }
 
 // mayDeliver is MayDeliver. A caller that must not wait has checked pacesDelivery.
 func (s *Server) mayDeliver(ctx context.Context, chain *hook.Chain, d *hook.Deliver, mayWait bool) (v hook.Verdict, as *mqtt.Message) {
-	pacer, limit := s.copyPacer(d.Message.Mountpoint)
-	size := d.Message.Size()
-	for again := false; ; again = true {
-		waits := again || mayWait && pacer != nil && size >= minPacedCopy && chain.HasOnDeliver() && chain.DecidesDelivery(d.Message.Topic)
+	mountpoint, size := d.Message.Mountpoint, d.Message.Size()
+	pacer, limit := s.copyPacer(mountpoint)
+	charged := mayWait && s.Tenants.Of(mountpoint) != nil
+	for again, room := false, freeGrowth; ; again = true {
+		waits := pacer != nil && (again || mayWait && size >= minPacedCopy && chain.HasOnDeliver() && chain.DecidesDelivery(d.Message.Topic))
 		if waits && pacer.AwaitCopy(d.Client.WaitContext(ctx), size, limit) != nil {
 			return clientLeft, nil
 		}
-		if v, as = s.askDeliver(ctx, chain, d, mayWait); pacer == nil || as == nil || as.Size() <= size+minPacedInput {
-			return v, as
+		if charged && s.deliverGrowth.await(ctx, d, room) != nil {
+			return clientLeft, nil
 		}
-		if again || !mayWait || !pacer.CopiesPaced() {
+		v, as = s.askDeliver(ctx, chain, d)
+		switch refused := d.Growth().End(); {
+		case refused > 0:
+			size, room = max(size, refused), refused+refused/8 // the next result may differ a little
+		case pacer == nil || as == nil || as.Size() <= size+minPacedInput:
+			return v, as
+		case again || !mayWait || !pacer.CopiesPaced():
 			pacer.CountCopy(time.Now(), as.Size()-size, limit)
 			return v, as
+		default:
+			size = as.Size()
 		}
-		size = as.Size()
 	}
 }
 
 // clientLeft is the verdict if the connection has ended while a delivery waited.
 var clientLeft = hook.Verdict{Decision: hook.Deny, Undecided: true, Reason: "the client has left"}
 
-// onDeliverInRoom is Chain.OnDeliver for a tenant. If there is no room for the hook.Growth, it waits for that and asks again.
-func (s *Server) onDeliverInRoom(ctx context.Context, chain *hook.Chain, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
-	gate, leave := &s.deliverGrowth, func() {}
-	for needed := freeGrowth; ; {
-		*d.Growth() = hook.Growth{Reserve: gate.reserve, Free: needed}
-		v, r := chain.OnDeliver(ctx, d)
-		leave()
-		refused := int64(d.Growth().End())
-		if refused == 0 {
-			return v, r
-		}
-		refused += refused / 8 // the next result may differ a little
-		var err error
-		if leave, err = gate.Enter(d.Client.WaitContext(ctx), d.Message.Mountpoint, func() int64 { return refused }); err != nil {
-			return clientLeft, nil
-		}
-		needed = int(refused)
-	}
-}
-
 // askDeliver asks the plugins about a delivery and applies their changes.
-func (s *Server) askDeliver(ctx context.Context, chain *hook.Chain, d *hook.Deliver, mayWait bool) (v hook.Verdict, as *mqtt.Message) {
-	var r *hook.DeliverResult
-	if mayWait && s.Tenants.Of(d.Message.Mountpoint) != nil {
-		v, r = s.onDeliverInRoom(ctx, chain, d)
-	} else {
-		v, r = chain.OnDeliver(ctx, d)
-	}
+func (s *Server) askDeliver(ctx context.Context, chain *hook.Chain, d *hook.Deliver) (v hook.Verdict, as *mqtt.Message) {
+	v, r := chain.OnDeliver(ctx, d)
 	if v.Decision == hook.Deny || r == nil || *r == (hook.DeliverResult{}) {
 		return v, nil
 	}

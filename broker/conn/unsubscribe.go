@@ -48,7 +48,10 @@ func (in *reader) removeSubscriptions(now time.Time, on executor, slot session.S
 		in.replies = append(in.replies, reply{slot: slot, kind: kind, subs: codes})
 		return
 	}
-	verdicts := make([]mqtt.ReasonCode, len(filters))
+	verdicts := codes
+	if len(filters) != len(codes) {
+		verdicts = make([]mqtt.ReasonCode, len(filters))
+	}
 	in.conn.withProcessor(on == worker, func() {
 		for i, f := range filters {
 			sent := f

@@ -33,6 +33,7 @@ type startup struct {
 	mu        sync.Mutex // a leaf
 	changed   sync.Cond  // signals changes of the fields below
 	over      bool       // the gate is open, or the startup has failed
+	loaded    bool       // load has restored all sessions that fetch has not taken
 	reading   int        // number of fetch calls that read the store
 	requested map[mqtt.SessionKey]*fetched
 	loading   []mqtt.SessionKey // being restored by load, in order; a few pages
@@ -138,10 +139,12 @@ func (s *startup) fail(err error) {
 	}
 }
 
-// end waits for the sessions that fetch is reading. Afterwards fetch does nothing.
+// end waits for the sessions that fetch is reading. No further read begins, so a flood of connections cannot prolong the wait.
+// Afterwards fetch does nothing.
 func (s *startup) end() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.loaded = true
 	for s.reading > 0 && !s.over {
 		s.changed.Wait()
 	}
@@ -295,22 +298,22 @@ func (s *startup) fetch(key mqtt.SessionKey, ends bool) error {
 func (s *startup) ensureRestored(key mqtt.SessionKey) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.over {
-		return s.cause()
-	}
 	x := s.requested[key]
 	first := x == nil
+	if s.over || s.loaded && first {
+		return s.cause()
+	}
 	if first {
 		x = &fetched{}
 		s.requested[key] = x
 	}
-	pendingCommits := func() bool {
+	pending := func() bool {
 		if !first {
 			return !x.done
 		}
 		return slices.Contains(s.loading, key)
 	}
-	for !s.over && pendingCommits() {
+	for !s.over && pending() {
 		s.changed.Wait()
 	}
 	if s.over || !first {

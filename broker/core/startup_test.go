@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest"
@@ -21,11 +22,12 @@ import (
 // lets it go on.
 type slowStore struct {
 	store.Store
-	pass           chan struct{} // one session each; closed = all
-	pendingCommits chan struct{} // Load is before a session
-	damaged        atomic.Bool   // the rest of Load
-	harmed         atomic.Bool   // Session
-	singles        atomic.Int32  // calls of Session
+	pass    chan struct{} // one session each; closed = all
+	reached chan struct{} // Load is before a session
+	damaged atomic.Bool   // the rest of Load
+	harmed  atomic.Bool   // Session
+	singles atomic.Int32  // calls of Session
+	stall   func()        // if set, Session calls it
 }
 
 var errHarm = errors.New("a record is damaged")
@@ -35,7 +37,7 @@ func (s *slowStore) Load(f func(*store.Session, store.QueueReader) bool) error {
 	var bad error
 	err := s.Store.Load(func(r *store.Session, q store.QueueReader) bool {
 		select {
-		case s.pendingCommits <- struct{}{}:
+		case s.reached <- struct{}{}:
 		default:
 		}
 		<-s.pass
@@ -51,6 +53,9 @@ func (s *slowStore) Load(f func(*store.Session, store.QueueReader) bool) error {
 // Session implements store.Loader.
 func (s *slowStore) Session(key mqtt.SessionKey) (*store.Session, error) {
 	s.singles.Add(1)
+	if s.stall != nil {
+		s.stall()
+	}
 	if s.harmed.Load() {
 		return nil, errHarm
 	}
@@ -69,7 +74,13 @@ type starting struct {
 // with a subscription to a/#, and waits until it reads the store.
 func start(t *testing.T, share string, names ...string) *starting {
 	t.Helper()
-	s := &slowStore{Store: memstore.New(), pass: make(chan struct{}), pendingCommits: make(chan struct{}, 1)}
+	return startOn(t, nil, share, names...)
+}
+
+// startOn is start with a brokertest.Options.Network.
+func startOn(t *testing.T, network brokertest.Network, share string, names ...string) *starting {
+	t.Helper()
+	s := &slowStore{Store: memstore.New(), pass: make(chan struct{}), reached: make(chan struct{}, 1)}
 	var b store.Batch
 	for _, n := range names {
 		k := mqtt.SessionKey{ClientID: n}
@@ -78,9 +89,9 @@ func start(t *testing.T, share string, names ...string) *starting {
 	}
 	s.Commit(&b, func(error) {})
 	x := &starting{t: t, store: s, loaded: make(chan error, 1)}
-	x.Broker = brokertest.Start(t, brokertest.Options{Store: s, Loading: true})
+	x.Broker = brokertest.Start(t, brokertest.Options{Store: s, Loading: true, Network: network})
 	go func() { x.loaded <- x.Load(context.Background()) }()
-	<-s.pendingCommits
+	<-s.reached
 	return x
 }
 
@@ -225,6 +236,27 @@ func TestStart_Once(t *testing.T) {
 	x.present(persistentConnect("c"), true)
 }
 
+// TestStart_NoReadAfterTheLastSession: the startup waits for a read that is in progress. Clients that connect meanwhile start none, or
+// they could keep it waiting for ever.
+func TestStart_NoReadAfterTheLastSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, resume := startOn(t, brokertest.Pipes(), "", "a", "b"), make(chan struct{})
+		x.store.stall = func() { <-resume }
+		go func() { _ = x.Server.Fetch(mqtt.SessionKey{ClientID: "b"}, false) }()
+		synctest.Wait()
+		close(x.store.pass)
+		synctest.Wait()
+		for _, name := range []string{"a", "new"} {
+			go func() { _ = x.Server.Fetch(mqtt.SessionKey{ClientID: name}, false) }()
+		}
+		synctest.Wait()
+		close(resume)
+		if err := <-x.loaded; err != nil || x.store.singles.Load() != 1 || x.Registry.Len() != 2 {
+			t.Errorf("error %v, %d sessions read out of turn, %d restored", err, x.store.singles.Load(), x.Registry.Len())
+		}
+	})
+}
+
 // TestStart_Share: a session that a connection ends leaves the messages of its
 // share group to members that are restored later.
 func TestStart_Share(t *testing.T) {
@@ -280,14 +312,14 @@ func TestStart_DamagedSession(t *testing.T) {
 
 // TestStart_Stopped: a start ends with its context.
 func TestStart_Stopped(t *testing.T) {
-	s := &slowStore{Store: memstore.New(), pass: make(chan struct{}), pendingCommits: make(chan struct{}, 1)}
+	s := &slowStore{Store: memstore.New(), pass: make(chan struct{}), reached: make(chan struct{}, 1)}
 	k := mqtt.SessionKey{ClientID: "a"}
 	s.Commit(&store.Batch{Ops: []store.Op{{Kind: store.PutSession, Key: k, Session: &store.Session{Key: k, Expiry: time.Hour}}}}, func(error) {})
 	b := brokertest.Start(t, brokertest.Options{Store: s, Loading: true})
 	ctx, cancel := context.WithCancel(context.Background())
 	loaded := make(chan error, 1)
 	go func() { loaded <- b.Load(ctx) }()
-	<-s.pendingCommits
+	<-s.reached
 	cancel()
 	if _, ack := b.TryConnect(persistentConnect("a")); ack != nil && !ack.SessionPresent {
 		t.Errorf("code %v", ack.Code)
@@ -301,7 +333,7 @@ func TestStart_Stopped(t *testing.T) {
 // TestStart_Timers: what has become due while the store was read is done once
 // all is there.
 func TestStart_Timers(t *testing.T) {
-	s := &slowStore{Store: memstore.New(), pass: make(chan struct{}), pendingCommits: make(chan struct{}, 1)}
+	s := &slowStore{Store: memstore.New(), pass: make(chan struct{}), reached: make(chan struct{}, 1)}
 	close(s.pass)
 	a, b := mqtt.SessionKey{ClientID: "a"}, mqtt.SessionKey{ClientID: "b"}
 	past := time.Now().Add(-time.Minute)

@@ -7,18 +7,19 @@ import "cmp"
 type Growth struct {
 	// Reserve returns a function that releases the bytes, or nil if the mountpoint has no room for them. It must not block.
 	Reserve func(mountpoint string, bytes int) (release func())
-	// Free is the number of bytes that need no charge.
+	// Free is the number of bytes that need no further charge.
 	Free int
+	// Release releases the present charge, and is nil if there is none. A caller that has reserved Free sets it.
+	Release func()
 
-	release func()
 	refused int
 }
 
 // End releases the charge and resets g. If there was no room for some bytes, it returns their number. Not all hooks were asked then, so the
 // caller must discard the result of the chain.
 func (g *Growth) End() (refused int) {
-	if g.release != nil {
-		g.release()
+	if g.Release != nil {
+		g.Release()
 	}
 	refused, *g = g.refused, Growth{}
 	return refused
@@ -36,11 +37,11 @@ func (g *Growth) fits(mountpoint string, topic *string, payload, properties *[]b
 	if n <= g.Free {
 		return true
 	}
-	if g.release != nil {
-		g.release()
+	if g.Release != nil {
+		g.Release()
 	}
-	g.release = g.Reserve(mountpoint, n)
-	if g.release == nil {
+	g.Release = g.Reserve(mountpoint, n)
+	if g.Release == nil {
 		g.refused = n
 		return false
 	}

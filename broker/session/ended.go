@@ -25,7 +25,7 @@ type endedSubscriptions struct {
 	endedAt time.Time // of the last subscription that has ended in this process
 	// recent have ended without messages. One moves to List if a message for it was still being routed.
 	recent []endedSubscription
-	forgot bool // recent had no room for one
+	forgot bool // recent has overflowed, and stays empty: NoteStray handles such messages
 }
 
 type endedSubscription struct {
@@ -106,10 +106,10 @@ func (s *State) NoteEnded(now time.Time, sent string, sub mqtt.Subscription, rev
 	if !revoked {
 		e = (endedSubscription{sent, sub.QoS, sub.Requested, sub.ByHook, false})
 		if !s.MayHold(sub) {
-			if endedBytes(l.recent)+e.bytes() <= maxEndedBytes {
+			if !l.forgot && endedBytes(l.recent)+e.bytes() <= maxEndedBytes {
 				l.recent = append(l.recent, e)
 			} else {
-				l.forgot = true
+				l.recent, l.forgot = nil, true
 			}
 			return sub.ShareName != "" && s.NoteLeftGroup(now) // one may still be being routed
 		}

@@ -90,17 +90,10 @@ func TestRequest_OtherMessagesAreNotCopied(t *testing.T) {
 	})
 }
 
-// shortLogins accepts each client for a second.
-type shortLogins struct{}
-
-func (shortLogins) AuthOnRegister(context.Context, *hook.Register) (hook.Verdict, *hook.RegisterResult) {
-	return hook.Accept, &hook.RegisterResult{Expires: time.Now().Add(time.Second)}
-}
-
 // TestRequest_CredentialExpires: like an MQTT client, a request gets no message after that.
 func TestRequest_CredentialExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{brokertest.Hooks("short", shortLogins{})},
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{brokertest.Hooks("short", brokertest.ShortLogins{})},
 			Set: []string{"plugins.short=on", "http_pub.max_request_timeout=5"}})
 		c, _ := b.Connect(packet.Connect{ClientID: "d"})
 		c.Subscribe(0, "ask")
@@ -116,8 +109,8 @@ func TestRequest_CredentialExpires(t *testing.T) {
 	})
 }
 
-// slowDelivery is shortLogins with an on_deliver that takes two seconds for a response.
-type slowDelivery struct{ shortLogins }
+// slowDelivery is ShortLogins with an on_deliver that takes two seconds for a response.
+type slowDelivery struct{ brokertest.ShortLogins }
 
 func (slowDelivery) OnDeliver(_ context.Context, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
 	if d.Message.Topic == "answer" && d.Client.Key.ClientID == "app" {

@@ -1,29 +1,20 @@
 package tenant_test
 
 import (
-	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
-	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
-// shortLogins accepts each client for a second.
-type shortLogins struct{}
-
-func (shortLogins) AuthOnRegister(context.Context, *hook.Register) (hook.Verdict, *hook.RegisterResult) {
-	return hook.Accept, &hook.RegisterResult{Expires: time.Now().Add(time.Second)}
-}
-
 // TestExpiredCredentialBeforeItsTimer: a process that was frozen may route a message before it ends the connection.
 func TestExpiredCredentialBeforeItsTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{brokertest.Hooks("short", shortLogins{})},
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{brokertest.Hooks("short", brokertest.ShortLogins{})},
 			Set: []string{"plugins.short=on", "plugins.short.priority=1", "allow_anonymous=off"}})
 		c, _ := b.Connect(clean("c"))
 		c.Subscribe(mqtt.AtLeastOnce, "t")

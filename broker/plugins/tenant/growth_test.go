@@ -24,6 +24,8 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/broker/store/memstore"
 )
 
 // enlarger replaces a payload by as many megabytes as its topic says.
@@ -56,15 +58,15 @@ func (emptyMachine) DiskSpace(string) (free, size int64, err error) { return 1 <
 // startEnlarger starts a broker with 1 GB, the tenant acme and a plugin with some hooks.
 func startEnlarger(t *testing.T, hooks any, set ...string) *brokertest.Broker {
 	t.Helper()
-	return startWithPlugins(t, []broker.Plugin{brokertest.Hooks("enlarger", hooks)}, set...)
+	return startWithPlugins(t, nil, []broker.Plugin{brokertest.Hooks("enlarger", hooks)}, set...)
 }
 
 // startWithPlugins is startEnlarger for several plugins, of which the first is named enlarger.
-func startWithPlugins(t *testing.T, plugins []broker.Plugin, set ...string) *brokertest.Broker {
+func startWithPlugins(t *testing.T, st store.Store, plugins []broker.Plugin, set ...string) *brokertest.Broker {
 	t.Helper()
 	watch := pressure.NewWithMeter(&brokertest.Config(t, "memory_limit=1GB", "min_free_disk=0").Pressure, "", nil, emptyMachine{})
 	t.Cleanup(watch.Close)
-	b := brokertest.Start(t, brokertest.Options{Pressure: watch, Network: &pipes{make(chan net.Conn), make(chan struct{})},
+	b := brokertest.Start(t, brokertest.Options{Store: st, Pressure: watch, Network: &pipes{make(chan net.Conn), make(chan struct{})},
 		Plugins: append(plugins, tenant.Plugin()),
 		Set:     append(set, "listener.tcp.default.mountpoint=acme", "plugins.enlarger=on", "plugins.enlarger.priority=1")})
 	says(t, b, "tenant add mountpoint=acme", "Done")
@@ -213,7 +215,7 @@ func TestEnlargedMessagesThatWaitForAnotherHook(t *testing.T) {
 		t.Run(topic, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				second := new(slowChecker)
-				b := startWithPlugins(t, []broker.Plugin{brokertest.Hooks("enlarger", passingEnlarger{make([]byte, 1<<20)}), blocking{brokertest.Hooks("checker", nil), second}},
+				b := startWithPlugins(t, nil, []broker.Plugin{brokertest.Hooks("enlarger", passingEnlarger{make([]byte, 1<<20)}), blocking{brokertest.Hooks("checker", nil), second}},
 					"plugins.checker=on", "plugins.checker.priority=2")
 				var all []*brokertest.Client
 				for i := range clients {
@@ -251,4 +253,57 @@ func TestEnlargedMessagesThatWaitForAnotherHook(t *testing.T) {
 			})
 		})
 	}
+}
+
+// lateEnlarger is an enlarger that answers after three seconds.
+type lateEnlarger struct{ enlarger }
+
+func (e lateEnlarger) AuthOnPublish(ctx context.Context, p *hook.Publish) (hook.Verdict, *hook.PublishResult) {
+	timetest.Sleep(3 * time.Second)
+	return e.enlarger.AuthOnPublish(ctx, p)
+}
+
+// stalledStore confirms no retained message of a tenant until resume is closed.
+type stalledStore struct {
+	store.Store
+	resume chan struct{}
+}
+
+func (s stalledStore) Commit(b *store.Batch, done func(error)) {
+	if len(b.Ops) == 0 || b.Ops[0].Kind != store.PutRetained || b.Ops[0].Message.Mountpoint != "acme" {
+		s.Store.Commit(b, done)
+		return
+	}
+	s.Store.Commit(b, func(err error) { go func() { <-s.resume; done(err) }() })
+}
+
+// TestEnlargedMessagesThatWaitForTheStore: what a hook has added stays charged after the last hook, until the message is stored.
+func TestEnlargedMessagesThatWaitForTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const clients, most = 200, 64
+		st := stalledStore{memstore.New(), make(chan struct{})}
+		b := startWithPlugins(t, st, []broker.Plugin{blocking{brokertest.Hooks("enlarger", nil), lateEnlarger{enlarger{make([]byte, 1<<20)}}}})
+		var all []*brokertest.Client
+		for i := range clients {
+			c, _ := b.Connect(clean(fmt.Sprint(i)))
+			c.Send(&packet.Publish{Topic: "1", QoS: 1, PacketID: 1, Retain: true})
+			all = append(all, c)
+			timetest.Sleep(10 * time.Millisecond) // below the rate at which messages may grow
+		}
+		timetest.Sleep(4 * time.Second)
+		pool := b.Ledger.Pool(ledger.Budget{Name: "hook_results"})
+		if used := pool.Used() >> 20; used > most || used < most/2 {
+			t.Errorf("%d MB are charged", used)
+		}
+		close(st.resume)
+		accepted := 0
+		for _, c := range all {
+			if brokertest.Next[*packet.Puback](c).Code != mqtt.QuotaExceeded {
+				accepted++
+			}
+		}
+		if synctest.Wait(); accepted > most || accepted < most/2 || pool.Used() != 0 {
+			t.Errorf("%d of %d messages are accepted, and %d bytes are still charged", accepted, clients, pool.Used())
+		}
+	})
 }
