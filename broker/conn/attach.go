@@ -382,11 +382,18 @@ func (a *attachment) resume(now time.Time) {
 	})
 }
 
+var undecidedSession = hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage, Reason: "cannot authorize the subscriptions of the session"}
+
 // checkSession authorizes the client for the subscriptions of a session, and sets registry.Connection.Checked. A user of the same name
 // gets those that it is permitted, and another one all or none.
 func (a *attachment) checkSession(owner *registry.Client) hook.Verdict {
 	a.reg.Checked = map[string]bool{}
 	if user := owner.Owner().Principal.Username(); user == "" || user != a.reg.Info.Username {
+		endTurn, err := a.conn.account().AwaitReauthorization(a.reg.Info.WaitContext(context.Background()))
+		if err != nil {
+			return undecidedSession
+		}
+		defer endTurn()
 		topics := sessionTopics(owner)
 		for _, t := range topics {
 			a.reg.Checked[t.Filter] = true
@@ -395,7 +402,7 @@ func (a *attachment) checkSession(owner *registry.Client) hook.Verdict {
 	}
 	permitted, decided := a.conn.srv.Reauthorize(a.reg.Info, false)
 	if !decided {
-		return hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage, Reason: "cannot authorize the subscriptions of the session"}
+		return undecidedSession
 	}
 	for _, sent := range permitted {
 		a.reg.Checked[sent] = true

@@ -71,6 +71,7 @@ func (in *reader) checkFilters(now time.Time, on executor, slot session.Slot, p 
 		}
 		q.Topics[i] = hook.Topic{Filter: f.Filter, Subscription: sub, Code: code}
 	}
+	in.conn.running.add(subscribing)
 	in.conn.unlock(cl)
 	if in.conn.srv.Trace.On() {
 		filters := make([]string, len(p.Topics))
@@ -220,7 +221,8 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 	byHook := in.grantedByHook(origins, topics, epoch)
 	cl := in.conn.lock()
 	defer in.conn.unlock(cl)
-	if cl == nil || !cl.Attached(in.conn) {
+	defer in.conn.endSubscribe()
+	if cl == nil || !cl.Attached(in.conn) || in.conn.ended {
 		refuseAll(codes, mqtt.UnspecifiedError)
 		return set, nil
 	}
@@ -289,6 +291,37 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 	}
 	in.endRemovals(cl, &set)
 	return set, granted
+}
+
+// AwaitSubscribe waits until a SUBSCRIBE about which plugins are being asked has made its subscriptions. Later ones are not awaited. The
+// error is that of ctx. Called without the lock.
+func (c *Conn) AwaitSubscribe(ctx context.Context) error {
+	cl := c.lock()
+	if c.ended || !c.running.has(subscribing) {
+		c.unlock(cl)
+		return nil
+	}
+	w := c.ensurePending()
+	if w.subscribed == nil {
+		w.subscribed = make(chan struct{})
+	}
+	made := w.subscribed
+	c.unlock(cl)
+	select {
+	case <-made:
+	case <-c.info.WaitContext(context.Background()).Done():
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// endSubscribe ends the wait of AwaitSubscribe. Called with the lock held.
+func (c *Conn) endSubscribe() {
+	c.running.remove(subscribing)
+	if w := c.pending; w != nil && w.subscribed != nil {
+		close(w.subscribed)
+		w.subscribed = nil
+	}
 }
 
 // addSubscription makes one subscription. Called with the lock held.

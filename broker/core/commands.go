@@ -228,21 +228,12 @@ func (b *Broker) subscriptionCommands(host *Broker) []admin.Command {
 		},
 		{
 			Path: "session reauthorize", Changes: true, Scope: admin.ScopeAny,
-			Doc:   "Authorize all subscriptions of a client again\n\nSubscriptions that the plugins now refuse are removed, and their modifications are applied.",
+			Doc: "Authorize all subscriptions of a client again\n\nSubscriptions that the plugins now refuse are removed, and their modifications are applied. " +
+				"A client that got its rules from auth_cache at its login is disconnected, and checked when it returns. The command fails if a hook does not answer.",
 			Args:  []admin.Arg{{Name: "username", Doc: "user name to authorize the subscriptions for", Required: true}, id},
 			Flags: []admin.Flag{mountpoint},
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
-				key := keyOf(c)
-				changed, found, err := b.reauthorize(ctx, c.Arg("username"), key, nil)
-				switch {
-				case err != nil:
-					return nil, err
-				case !found:
-					return nil, fmt.Errorf("%w: %s", admin.ErrNotFound, key.ClientID)
-				case changed == 0:
-					return admin.Text("Unchanged"), nil
-				}
-				return admin.Done, nil
+				return b.reauthorizeSession(ctx, c.Arg("username"), keyOf(c))
 			},
 		},
 	}

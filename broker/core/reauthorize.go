@@ -1,14 +1,17 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/trace"
@@ -22,39 +25,121 @@ import (
 	"github.com/lunemq/lunemq/telemetry/logs"
 )
 
-// reauthorize checks a client's subscriptions again with auth_on_subscribe. about selects them; nil
-// selects all. Refused subscriptions are removed with their queued messages, others are updated;
-// changed counts both. If a plugin fails, the subscription stays. found is false if there is no
-// such client.
-func (b *Broker) reauthorize(ctx context.Context, username string, key mqtt.SessionKey,
-	about func(client *hook.Client, sent string) bool) (changed int, found bool, err error) {
-	c := b.Registry.Get(key)
-	if c == nil {
-		return 0, false, nil
-	}
-	endTurn, err := b.reauthorizationTurn(ctx, key)
+// reauthorize checks the subscriptions of a session again with auth_on_subscribe. about selects them; nil
+// selects all. Refused subscriptions are removed with their queued messages, and others are updated. If a plugin fails, the subscription stays.
+func (b *Broker) reauthorize(ctx context.Context, username string, c *registry.Client,
+	about func(client *hook.Client, sent string) bool) (x reauthorization, err error) {
+	endTurn, err := b.Tenants.Of(c.Key().Mountpoint).AwaitReauthorization(ctx)
 	if err != nil {
-		return 0, true, err
+		return x, err
 	}
 	defer endTurn()
 	info, ok := c.Info(true)
 	if !ok {
-		return 0, false, nil
+		return x, nil
 	}
 	const attempts = 3
 	for attempt := 1; ; attempt++ {
-		client, user := identity(&info, username), info.Principal.Username()
-		x, err := b.reauthorizeAs(ctx, c, &info, client, func(sent string, sub mqtt.Subscription) bool {
+		client, user, changed := info.Client, info.Principal.Username(), x.changed
+		if client == nil || client.Ended() || client.Username != username { // otherwise plugins may know the connection
+			client = identity(&info, username)
+		}
+		x, err = b.reauthorizeAs(ctx, c, &info, client, func(sent string, sub mqtt.Subscription) bool {
 			return about == nil || about(client, conn.AsRequested(sent, sub).Filter)
 		})
-		changed += x.changed
+		x.changed += changed
 		if !errors.Is(err, errRightsChanged) || attempt == attempts {
-			return changed, true, err
+			return x, err
 		}
 		if info, ok = c.Info(true); !ok || info.Principal.Username() != user { // another user was authorized when it connected
-			return changed, true, nil
+			return x, nil
 		}
 	}
+}
+
+// reauthorizeSession implements session reauthorize.
+func (b *Broker) reauthorizeSession(ctx context.Context, username string, key mqtt.SessionKey) (admin.Result, error) {
+	c := b.Registry.Get(key)
+	if c == nil {
+		return nil, fmt.Errorf("%w: %s", admin.ErrNotFound, key.ClientID)
+	}
+	outdated, err := b.forgetDecisions(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if outdated != nil {
+		b.Registry.DisconnectClient(time.Now(), outdated, mqtt.AdministrativeAction)
+		return admin.Text("Disconnected: the client gets its rules when it logs in, and its subscriptions are checked then"), b.withdrawGrants(c)
+	}
+	switch changed, err := b.reauthorizeAll(ctx, username, c); {
+	case err != nil:
+		return nil, err
+	case changed == 0:
+		return admin.Text("Unchanged"), nil
+	}
+	return admin.Done, nil
+}
+
+// forgetDecisions makes sure that a later SUBSCRIBE of a client is decided anew, and that earlier ones have made their subscriptions. It
+// returns the client's connection if that keeps rules from its login.
+func (b *Broker) forgetDecisions(ctx context.Context, c *registry.Client) (outdated *hook.Client, err error) {
+	awaitSubscribe := func() error {
+		c.Lock()
+		online, _ := c.Connection().(*conn.Conn)
+		c.Unlock()
+		if online == nil {
+			return nil
+		}
+		return online.AwaitSubscribe(ctx)
+	}
+	if err := awaitSubscribe(); err != nil { // its answer may still be cached
+		return nil, err
+	}
+	info, ok := c.Info(false)
+	if !ok {
+		return nil, fmt.Errorf("%w: %s", admin.ErrNotFound, c.Key().ClientID)
+	}
+	client := cmp.Or(info.Client, &hook.Client{Key: c.Key()})
+	if b.Server.Chain().Forget(client) && !client.Ended() {
+		return client, nil
+	}
+	return nil, awaitSubscribe() // it may have used the cache
+}
+
+var errUndecided = errors.New("a plugin has failed to decide about a subscription; the log has its error. If only a hook permits the " +
+	"subscription, the client gets no messages until that answers. Repeat the command then")
+
+// reauthorizeAll is reauthorize on the request of an operator or plugin. Unless all hooks answer, what they have granted lapses.
+func (b *Broker) reauthorizeAll(ctx context.Context, username string, c *registry.Client) (changed int, err error) {
+	x, err := b.reauthorize(ctx, username, c, nil)
+	if err == nil && x.undecided {
+		err = errUndecided
+	}
+	if err != nil && !errors.Is(err, registry.ErrMigrating) {
+		err = cmp.Or(b.withdrawGrants(c), err)
+	}
+	return x.changed, err
+}
+
+// withdrawGrants has the subscriptions that hooks have granted authorized again before the client's next message. It returns once that is stored.
+func (b *Broker) withdrawGrants(c *registry.Client) error {
+	var batch store.Batch
+	c.Lock()
+	st := c.Session()
+	if st != nil && c.Migrating() {
+		c.Unlock()
+		return registry.ErrMigrating
+	}
+	if st != nil {
+		st.ResetGrants(&batch, false)
+		c.StoreRecord()
+		if online := c.Connection(); online != nil {
+			online.Recheck()
+		}
+	}
+	done := b.submit(&batch)
+	c.Unlock()
+	return <-done
 }
 
 var errRightsChanged = errors.New("the client has presented other credentials meanwhile; try again")
@@ -76,7 +161,7 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (permit
 	if onlyLapsed { // the next connection checks again
 		waiting = client.WaitContext(waiting)
 	}
-	endTurn, err := b.reauthorizationTurn(waiting, client.Key)
+	endTurn, err := b.Tenants.Of(client.Key.Mountpoint).AwaitReauthorization(waiting)
 	if err != nil {
 		return nil, false
 	}
@@ -104,21 +189,6 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (permit
 			"mountpoint", client.Key.Mountpoint, "subscriptions", x.changed, "remedy", "explain last lists them")
 	}
 	return x.permitted, !x.undecided && err == nil
-}
-
-// reauthorizationTurn waits until few sessions of the client's tenant are being reauthorized. The caller calls end afterwards, unless
-// it gets the error of ctx.
-func (b *Broker) reauthorizationTurn(ctx context.Context, key mqtt.SessionKey) (end func(), err error) {
-	a := b.Tenants.Of(key.Mountpoint)
-	if a == nil {
-		return func() {}, nil
-	}
-	select {
-	case a.Reauthorizing <- struct{}{}:
-		return a.Reauthorizing.Unlock, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
 }
 
 // authorized yields the subscriptions whose messages a session may have, including ended ones.
@@ -495,7 +565,12 @@ func (b *Broker) reviewer(x hook.Revocation, done func()) func() {
 // Reauthorize checks a client's subscriptions again with auth_on_subscribe, and removes those that are
 // refused. It returns immediately.
 func (b *Broker) Reauthorize(username string, key mqtt.SessionKey) {
-	b.background.Go(func() { _, _, _ = b.reauthorize(context.Background(), username, key, nil) })
+	b.background.Go(func() {
+		if c := b.Registry.Get(key); c != nil { // the caller may have replaced the rules of the login, so the client stays connected
+			_, _ = b.forgetDecisions(context.Background(), c)
+			_, _ = b.reauthorizeAll(context.Background(), username, c)
+		}
+	})
 }
 
 // maxWillSurcharge is how long grantsChanged charges a will in advance. A slow hook must not pause the tenant's publishers.
@@ -667,7 +742,7 @@ func (b *Broker) reauthorizeWill(ctx context.Context, c *registry.Client, info *
 // changed subscriptions.
 func (b *Broker) revoke(ctx context.Context, c *registry.Client, info *registry.Info, x hook.Revocation) int {
 	key := info.Key
-	changed, _, err := b.reauthorize(ctx, info.Username, key, x.Subscription)
+	result, err := b.reauthorize(ctx, info.Username, c, x.Subscription)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, registry.ErrMigrating) { // a migrating session is checked when its client connects
 		b.Log.Error("cannot remove some subscriptions that are no longer permitted", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "err", err, "remedy", "lunemq-admin session reauthorize")
 	}
@@ -676,5 +751,5 @@ func (b *Broker) revoke(ctx context.Context, c *registry.Client, info *registry.
 		b.Log.Info("client disconnected: "+why, "client_id", key.ClientID, "mountpoint", key.Mountpoint, "username", info.Username)
 		b.recordRevocation(info.Client, "connection", "", "disconnected", hook.Verdict{Reason: why})
 	}
-	return changed
+	return result.changed
 }

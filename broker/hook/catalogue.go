@@ -171,6 +171,9 @@ type Plugin struct {
 	// Adopts reports whether the plugin has taken over the password of a connected client from a plugin that is now off. Other clients
 	// with a Verdict.Proof are then disconnected, because nothing could revoke their login. It is called like Admit. nil = never.
 	Adopts func(c *Client) bool
+	// Forget removes what the plugin has cached of its decisions about a client, before the client's subscriptions are authorized again on
+	// request. It reports whether decisions remain that only a new login can replace. It must not block. nil = nothing is cached.
+	Forget func(c *Client) (needsLogin bool)
 	// Unbound is true if no login of the plugin has Login.Bound, so that it need not be asked on the listener of a tenant.
 	Unbound bool
 	// AllowsReceive reports whether a rule of the plugin lets a client receive a topic name, even if MayReceive of a

@@ -320,6 +320,16 @@ func (c *Chain) Orphaned(client *Client) bool {
 	return !slices.ContainsFunc(c.Plugins(), func(p Plugin) bool { return p.Adopts != nil && p.Adopts(client) })
 }
 
+// Forget calls Plugin.Forget of all plugins, and reports whether one needs a new login.
+func (c *Chain) Forget(client *Client) (needsLogin bool) {
+	for _, p := range c.Plugins() {
+		if p.Forget != nil && p.Forget(client) {
+			needsLogin = true
+		}
+	}
+	return needsLogin
+}
+
 func (c *Chain) callAdmit(e *entry[func(*Client) Verdict], client *Client) (v Verdict) {
 	defer c.guard(e.plugin, "admit", &v)
 	return e.hook(client)

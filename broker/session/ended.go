@@ -221,9 +221,10 @@ func (s *State) ResetEndedGrants(incomplete bool) {
 	}
 }
 
-// ResetGrants forgets all that hooks have granted, before the session gets another user. b gets the subscriptions that change.
-func (s *State) ResetGrants(b *store.Batch) {
-	s.ResetEndedGrants(true)
+// ResetGrants forgets all that hooks have granted, so that they are asked again. b gets the subscriptions that change. incomplete is that of
+// ResetEndedGrants.
+func (s *State) ResetGrants(b *store.Batch, incomplete bool) {
+	s.ResetEndedGrants(incomplete)
 	granted := map[string]mqtt.Subscription{}
 	for sent, sub := range s.Subscriptions() {
 		if sub.ByHook {

@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"context"
 	"maps"
 	"math"
 	"runtime"
@@ -265,3 +266,16 @@ func (s Semaphore) LockUnless(done <-chan struct{}) (locked bool) {
 
 // Unlock implements sync.Locker.
 func (s Semaphore) Unlock() { <-s }
+
+// AwaitReauthorization takes a slot of Reauthorizing. The caller calls end afterwards, unless it gets the error of ctx. a may be nil.
+func (a *Account) AwaitReauthorization(ctx context.Context) (end func(), err error) {
+	if a == nil {
+		return func() {}, nil
+	}
+	select {
+	case a.Reauthorizing <- struct{}{}:
+		return a.Reauthorizing.Unlock, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}

@@ -307,3 +307,19 @@ func TestEnlargedMessagesThatWaitForTheStore(t *testing.T) {
 		}
 	})
 }
+
+// TestSubscriptionsOfOneSession: they take a 256th of memory_limit at most. An existing one can be replaced, and other sessions are not affected.
+func TestSubscriptionsOfOneSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := startEnlarger(t, enlarger{})
+		c, _ := b.Connect(clean("large"))
+		filter, n := func(i int) string { return fmt.Sprintf("%01948d", i) }, 0 // 4 kB each
+		for n < 2000 && c.Subscribe(0, filter(n))[0] != mqtt.QuotaExceeded {
+			n++
+		}
+		other, _ := b.Connect(clean("other"))
+		if n != 1024 || c.Subscribe(1, filter(0))[0].IsError() || other.Subscribe(0, filter(n))[0].IsError() {
+			t.Errorf("%d subscriptions are accepted, or a permitted one is not", n)
+		}
+	})
+}

@@ -243,7 +243,7 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 		defer r.release()
 		t.finish(err)
 		if err == nil && cacheable && r.age > 0 && a.cacheable() && len(r.body) <= maxCachedAnswer && memory.Reserve(cachedBytes(r.body)) == nil {
-			e.cache.put(time.Now(), t.cacheKey(f), s, a, r.age, memory)
+			e.cache.put(time.Now(), t.cacheKey(f), v.Key, s, a, r.age, memory)
 		}
 	}
 	return a, finish, err

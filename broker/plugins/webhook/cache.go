@@ -3,6 +3,7 @@ package webhook
 import (
 	"container/heap"
 	"crypto/sha256"
+	"hash/maphash"
 	"strconv"
 	"strings"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
 // cacheKey is the cache key of an answer: a hash of endpoint, hook and arguments, so that the cache
@@ -24,6 +26,9 @@ type cached struct {
 	expires   time.Time
 	memory    *ledger.Hold // nil outside a tenant
 	heapIndex int          // index in the heap
+
+	client       uint64  // see clientHash
+	newer, older *cached // of the same client
 }
 
 // cache stores answers until they expire. If it is full, the tenant with the most loses the answer that would expire
@@ -35,8 +40,14 @@ type cache struct {
 	capacity int
 	entries  map[cacheKey]*cached
 	byExpiry map[string]*expiryHeap // by tenant; none is empty
+	byClient map[uint64]*cached     // the newest, by clientHash
 	timer    *time.Timer            // nil while the cache is empty
 }
+
+var clientSeed = maphash.MakeSeed()
+
+// clientHash stands for a client, whose identifier may be long.
+func clientHash(key mqtt.SessionKey) uint64 { return maphash.Comparable(clientSeed, key) }
 
 // maxCached is the maximum number of cached answers.
 const maxCached = 100_000
@@ -57,8 +68,8 @@ func (c *cache) get(now time.Time, key cacheKey) *answer {
 	return nil
 }
 
-// put adds an answer, and closes memory when that is removed.
-func (c *cache) put(now time.Time, key cacheKey, from *stats, said *answer, age time.Duration, memory *ledger.Hold) {
+// put adds an answer about a client, and closes memory when that is removed.
+func (c *cache) put(now time.Time, key cacheKey, client mqtt.SessionKey, from *stats, said *answer, age time.Duration, memory *ledger.Hold) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.capacity == 0 {
@@ -70,10 +81,14 @@ func (c *cache) put(now time.Time, key cacheKey, from *stats, said *answer, age 
 	}
 	c.shrinkLocked(c.capacity - 1)
 	if c.entries == nil {
-		c.entries, c.byExpiry = map[cacheKey]*cached{}, map[string]*expiryHeap{}
+		c.entries, c.byExpiry, c.byClient = map[cacheKey]*cached{}, map[string]*expiryHeap{}, map[uint64]*cached{}
 	}
-	e := &cached{key: key, from: from, answer: said, expires: now.Add(age), memory: memory}
-	c.entries[key] = e
+	e := &cached{key: key, from: from, answer: said, expires: now.Add(age), memory: memory, client: clientHash(client)}
+	e.older = c.byClient[e.client]
+	if e.older != nil {
+		e.older.newer = e
+	}
+	c.entries[key], c.byClient[e.client] = e, e
 	tenant := fair.Tenant(memory)
 	if c.byExpiry[tenant] == nil {
 		c.byExpiry[tenant] = new(expiryHeap)
@@ -94,6 +109,15 @@ func (c *cache) remove(key cacheKey) {
 	}
 }
 
+// forget removes the answers about a client.
+func (c *cache) forget(client mqtt.SessionKey) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for e := c.byClient[clientHash(client)]; e != nil; e = e.older {
+		c.removeLocked(e)
+	}
+}
+
 // shrinkLocked removes entries until at most n are left.
 func (c *cache) shrinkLocked(n int) {
 	for len(c.entries) > n {
@@ -110,6 +134,17 @@ func (c *cache) shrinkLocked(n int) {
 // removeLocked removes an entry.
 func (c *cache) removeLocked(e *cached) {
 	delete(c.entries, e.key)
+	switch {
+	case e.newer != nil:
+		e.newer.older = e.older
+	case e.older != nil:
+		c.byClient[e.client] = e.older
+	default:
+		delete(c.byClient, e.client)
+	}
+	if e.older != nil {
+		e.older.newer = e.newer
+	}
 	tenant := fair.Tenant(e.memory)
 	heap.Remove(c.byExpiry[tenant], e.heapIndex)
 	if c.byExpiry[tenant].Len() == 0 {

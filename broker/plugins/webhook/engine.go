@@ -323,6 +323,10 @@ func (e *Engine) Plugin() hook.Plugin {
 		Topics: func(point string) func(string) bool {
 			return topicsOf(slices.Concat(all[point], all[point+"_m5"])).Matcher()
 		},
+		Forget: func(c *hook.Client) bool {
+			e.cache.forget(c.Key)
+			return false
+		},
 		DryRun: func() any { return &Hooks{engine: e, dryRun: true} },
 	}
 }

@@ -215,7 +215,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	c.setExpiry(n.Expiry, b)
 	c.setPayer(Payer(n.Info))
 	if inherits { // now, because the connection may end before it is accepted
-		c.st.ResetGrants(b)
+		c.st.ResetGrants(b, true)
 	}
 	c.st.Principal, c.st.Owned, c.st.Started = n.Info.Principal, n.Owns, uint32(now.Unix())
 	c.st.Grants = n.Info.Grants()

@@ -111,9 +111,33 @@ var resources = []resource{
 		c, levels := x.client(), strings.NewReplacer("0", "a/", "1", "+/")
 		return refused(1000, func(i int) error { return c.subscribe(levels.Replace(fmt.Sprintf("%0100b+", i))) })
 	}, use: func(x *tenant) error { return x.echo(strings.Repeat("+/", 20)+"t", strings.Repeat("a/", 20)+"t") }},
-	{name: "subscriptions", exhaust: func(x *tenant) bool {
-		c := x.client()
-		return c.fillSubscriptions()
+	{name: "subscriptions", exhaust: (*tenant).fillSubscriptions},
+	{name: "copies of the largest session", set: []string{"session_owner=any"}, exhaust: func(x *tenant) bool {
+		x.resumes = true
+		session, filters := packet.Connect{ClientID: "large", SessionExpiry: 60}, make([]string, 1000)
+		c, err := x.connect(session)
+		x.check(err)
+		limited := refused(1000, func(i int) error {
+			for j := range filters {
+				filters[j] = fmt.Sprintf("%x", i*len(filters)+j)
+			}
+			return c.subscribe(filters...)
+		})
+		users, end := []*tenant{x, x.anotherUser()}, time.Now().Add(5*time.Second)
+		var all sync.WaitGroup
+		for i := range 200 {
+			all.Go(func() {
+				for time.Now().Before(end) {
+					if i < 4 {
+						_ = x.do("session/show", "--topic", "", "--limit", "1")
+					} else if c, err := users[i%2].connect(session); err == nil {
+						_ = c.Close()
+					}
+				}
+			})
+		}
+		all.Wait()
+		return limited
 	}},
 	{name: "max_memory", exhaust: func(x *tenant) bool {
 		x.broker.Admin(x.t, "tenant", "set", "mountpoint=acme", "max_memory=2MB")
@@ -1193,12 +1217,11 @@ var floods = []resource{
 	{name: "all pools at once", restart: true, exhaust: func(x *tenant) bool {
 		for round := range 2 {
 			x = x.anotherUser()
-			c := x.client()
-			c.fillSubscriptions()
+			x.fillSubscriptions()
 			if round == 0 { // this user has no room for further subscriptions
 				x.anotherUser().stall(20, packet.Connect{}, largePayload, mqtt.AtLeastOnce)
 			}
-			c = x.client()
+			c := x.client()
 			refused(1000, func(i int) error { return c.publish(fmt.Sprint(x.user, "/", i), noise[:largePayload], true) })
 		}
 		return x.fills("tenant_memory") && x.do("session/show") == nil
@@ -1639,10 +1662,23 @@ func (c peer) retainAll(n int, message func(i int) (topic string, payload []byte
 
 func (c peer) subscribe(filters ...string) error { return c.exchange(subscribePacket(filters...)) }
 
-// fillSubscriptions reports whether a long filter is refused, after others were accepted.
-func (c peer) fillSubscriptions() bool {
-	subscribe := func(i int) error { return c.subscribe(fmt.Sprintf("%02000d", i)) }
-	return subscribe(0) == nil && refused(75_000, subscribe)
+// fillSession makes long subscriptions until one is refused, and returns their number.
+func (c peer) fillSession() (n int) {
+	for n < 75_000 && c.subscribe(fmt.Sprintf("%02000d", n)) == nil {
+		n++
+	}
+	return n
+}
+
+// fillSubscriptions fills sessions, and reports whether the user's share has ended that after several.
+func (x *tenant) fillSubscriptions() bool {
+	full := x.client().fillSession()
+	return full > 0 && refused(300, func(int) error {
+		if c, err := x.connect(packet.Connect{}); err != nil || c.fillSession() < full {
+			return io.EOF
+		}
+		return nil
+	})
 }
 
 func subscribePacket(filters ...string) *packet.Subscribe {

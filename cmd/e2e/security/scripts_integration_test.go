@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
@@ -50,6 +51,23 @@ var scriptFloods = []resource{
 	{name: "messages that auth_on_publish enlarges", script: storesLabel + `hooks = {on_publish = remember,
 		auth_on_publish = function(m) if m.topic:sub(1, 4) == "big/" then return {payload = label(m) .. m.payload} end end}`,
 		exhaust: (*tenant).amplify},
+	{name: "properties of logins that a script reads", script: `hooks = {auth_on_register = function(m) local _ = m.properties end}`,
+		exhaust: func(x *tenant) bool {
+			login := packet.Connect{Password: []byte("wrong"), UserProperties: make([]mqtt.UserProperty, 50_000)}
+			var all sync.WaitGroup
+			end := time.Now().Add(8 * time.Second)
+			for range 100 {
+				all.Go(func() {
+					for time.Now().Before(end) {
+						if c, _ := x.connect(login); c.Conn != nil {
+							_ = c.Close()
+						}
+					}
+				})
+			}
+			all.Wait()
+			return x.counted("hook_errors") > 0
+		}},
 	{name: "enlarged wills that wait for their turn", script: storesLabel + `hooks = {on_publish = remember,
 		auth_on_publish = function(m) if m.topic == "will" then return {payload = label(m)} end end}`, exhaust: func(x *tenant) bool {
 		x.check(x.client().publish("label", noise, false))

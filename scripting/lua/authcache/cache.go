@@ -330,6 +330,12 @@ func (c *Cache) find(key mqtt.SessionKey, owner *hook.Client) (e entry, found bo
 	return e, false
 }
 
+// FromLogin reports whether the entry of a connection was inserted at its login, so that only another login replaces it.
+func (c *Cache) FromLogin(owner *hook.Client) bool {
+	e, found := c.find(owner.Key, owner)
+	return found && e.owner != nil
+}
+
 // Publish returns the first rule that permits a message of a connection, or nil. found is false if
 // the connection has no entry. A nil owner means any connection with the client identifier.
 func (c *Cache) Publish(key mqtt.SessionKey, owner *hook.Client, m *mqtt.Message) (rule *Rule, found bool) {

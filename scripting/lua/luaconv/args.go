@@ -126,14 +126,19 @@ func (a *Args) members(list []*schema.Field) *lua.LTable {
 }
 
 // entries returns an array of values. User properties have the form { {k = v}, ... }. Topics have
-// the form { {filter, qos}, ... }, and for MQTT 5.0 { {filter, {qos, {options}}}, ... }.
+// the form { {filter, qos}, ... }, and for MQTT 5.0 { {filter, {qos, {options}}}, ... }. An entry takes up to a hundred
+// times its size on the wire, so the array ends where the call has exceeded a limit.
 func (a *Args) entries(f *schema.Field) *lua.LTable {
 	n := 0
 	for f.Item(&a.Values, n) {
 		n++
 	}
-	list := a.table(n, 0)
-	for i := range n {
+	a.state.Take(sandbox.TableCost(n, 0))
+	if a.state.Breached() {
+		n = 0
+	}
+	list := a.state.L.CreateTable(n, 0)
+	for i := 0; i < n && !a.state.Breached(); i++ {
 		f.Item(&a.Values, i)
 		if f.Kind == schema.UserProperties {
 			entry, name := a.table(0, 1), f.Members[0].Get(&a.Values).Text

@@ -412,3 +412,6 @@ func errorf(L *lua.LState, format string, args ...any) {
 // Take charges n bytes like Charge, for arguments that are created outside of Lua. A breach takes
 // effect at the next instruction.
 func (s *State) Take(n int) { s.account.charge(int64(n)) }
+
+// Breached reports whether the call has exceeded a limit. It then fails whatever it returns, so its arguments need not be completed.
+func (s *State) Breached() bool { return s.account.breach != NoBreach }
