@@ -113,6 +113,15 @@ var revocationKinds = []revocationKind{
 				r.first.Broker.Admin("session reauthorize username=kim client-id=" + p.name)
 			}
 		}},
+	{name: "hook fails when it is asked again", set: []string{"plugins.granter=on"}, grant: func(r *revocationRig) { r.hook.grants.Store(true) },
+		keepsDeferred: true, revoke: func(r *revocationRig) {
+			r.hook.grants.Store(false)
+			r.hook.fails.Store(true)
+			defer r.hook.fails.Store(false)
+			for _, p := range deliveryPaths {
+				r.first.Broker.Admin("session reauthorize username=kim client-id=" + p.name)
+			}
+		}},
 	{name: "hook is not asked again", set: []string{"plugins.granter=on"}, grant: func(r *revocationRig) { r.hook.grants.Store(true) },
 		stands: true, revoke: func(r *revocationRig) {
 			r.hook.onlyFeeds.Store(true) // these are authorized whenever they are opened
@@ -191,7 +200,7 @@ func byToken(filter string) func(*revocationRig) {
 }
 
 // granter is a hook that permits everything, or nothing.
-type granter struct{ grants, onlyFeeds atomic.Bool }
+type granter struct{ grants, onlyFeeds, fails atomic.Bool }
 
 func (g *granter) verdict(topic string) hook.Verdict {
 	if g.grants.Load() && (!g.onlyFeeds.Load() || strings.Contains(topic, "stream") || strings.Contains(topic, "jobs")) {
@@ -201,6 +210,9 @@ func (g *granter) verdict(topic string) hook.Verdict {
 }
 
 func (g *granter) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
+	if g.fails.Load() {
+		return hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage}, nil
+	}
 	return g.verdict(q.Topics[0].Filter), nil
 }
 

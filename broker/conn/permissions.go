@@ -116,7 +116,7 @@ const maxInlineChecks = 64
 
 // plainlyPermitted reports whether a short check shows that the client has lost nothing. Called with the lock held.
 func (c *Conn) plainlyPermitted(st *session.State) bool {
-	if st.SubscriptionCount() > maxInlineChecks || !c.stillAdmitted() {
+	if st.SubscriptionCount() > maxInlineChecks || st.RequestedChecks() > 0 || !c.stillAdmitted() {
 		return false
 	}
 	needsCheck := func(sent string, sub mqtt.Subscription) bool {
@@ -163,7 +163,7 @@ func (c *Conn) reauthorize(backoff *retry.Backoff) {
 		c.m.Continue()
 	default:
 		if admitted && !backoff.Failing() {
-			c.log(slog.LevelWarn, "messages are held back: no ACL permits a subscription any more, and a plugin that might has failed or is off")
+			c.log(slog.LevelWarn, "messages are held back: a subscription must be authorized again, and a plugin that might permit it has failed or is off")
 		}
 		ref := weak.Make(c) // the ledger does not count a connection that has ended
 		time.AfterFunc(backoff.Next(time.Second, maxReauthorizeDelay), func() {
@@ -191,7 +191,7 @@ func (c *Conn) resumePermissions(now time.Time, cl *registry.Client, reassess, u
 	}
 	st.PruneEnded(now)
 	c.SyncFilter(cl)
-	if st.SubscriptionCount() > 0 || st.Ended() != nil {
+	if st.SubscriptionCount() > 0 || st.Ended() != nil || st.RequestedChecks() > 0 {
 		c.epoch = unchecked
 	}
 	if !reassess || st.NameOnly() {

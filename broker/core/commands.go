@@ -229,7 +229,7 @@ func (b *Broker) subscriptionCommands(host *Broker) []admin.Command {
 		{
 			Path: "session reauthorize", Changes: true, Scope: admin.ScopeAny,
 			Doc: "Authorize all subscriptions of a client again\n\nSubscriptions that the plugins now refuse are removed, and their modifications are applied. " +
-				"A client that got its rules from auth_cache at its login is disconnected, and checked when it returns. The command fails if a hook does not answer.",
+				"A client with rules in auth_cache is disconnected, and checked when it returns. If a hook does not answer, the command fails and the client's messages are held back.",
 			Args:  []admin.Arg{{Name: "username", Doc: "user name to authorize the subscriptions for", Required: true}, id},
 			Flags: []admin.Flag{mountpoint},
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {

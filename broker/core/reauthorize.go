@@ -63,13 +63,12 @@ func (b *Broker) reauthorizeSession(ctx context.Context, username string, key mq
 	if c == nil {
 		return nil, fmt.Errorf("%w: %s", admin.ErrNotFound, key.ClientID)
 	}
-	outdated, err := b.forgetDecisions(ctx, c)
-	if err != nil {
-		return nil, err
+	info, ok := c.Info(false)
+	if !ok {
+		return nil, fmt.Errorf("%w: %s", admin.ErrNotFound, key.ClientID)
 	}
-	if outdated != nil {
-		b.Registry.DisconnectClient(time.Now(), outdated, mqtt.AdministrativeAction)
-		return admin.Text("Disconnected: the client gets its rules when it logs in, and its subscriptions are checked then"), b.withdrawGrants(c)
+	if b.forget(&info) && info.Online {
+		return admin.Text("Disconnected: the client gets its rules when it logs in, and its subscriptions are checked then"), c.RequestCheck(time.Now(), info.Client)
 	}
 	switch changed, err := b.reauthorizeAll(ctx, username, c); {
 	case err != nil:
@@ -80,66 +79,34 @@ func (b *Broker) reauthorizeSession(ctx context.Context, username string, key mq
 	return admin.Done, nil
 }
 
-// forgetDecisions makes sure that a later SUBSCRIBE of a client is decided anew, and that earlier ones have made their subscriptions. It
-// returns the client's connection if that keeps rules from its login.
-func (b *Broker) forgetDecisions(ctx context.Context, c *registry.Client) (outdated *hook.Client, err error) {
-	awaitSubscribe := func() error {
-		c.Lock()
-		online, _ := c.Connection().(*conn.Conn)
-		c.Unlock()
-		if online == nil {
-			return nil
-		}
-		return online.AwaitSubscribe(ctx)
-	}
-	if err := awaitSubscribe(); err != nil { // its answer may still be cached
-		return nil, err
-	}
-	info, ok := c.Info(false)
-	if !ok {
-		return nil, fmt.Errorf("%w: %s", admin.ErrNotFound, c.Key().ClientID)
-	}
-	client := cmp.Or(info.Client, &hook.Client{Key: c.Key()})
-	if b.Server.Chain().Forget(client) && !client.Ended() {
-		return client, nil
-	}
-	return nil, awaitSubscribe() // it may have used the cache
+// forget is hook.Chain.Forget for a session.
+func (b *Broker) forget(info *registry.Info) (needsLogin bool) {
+	return b.Server.Chain().Forget(cmp.Or(info.Client, &hook.Client{Key: info.Key}))
 }
 
-var errUndecided = errors.New("a plugin has failed to decide about a subscription; the log has its error. If only a hook permits the " +
-	"subscription, the client gets no messages until that answers. Repeat the command then")
+var errUndecided = errors.New("a plugin has failed to decide about a subscription; the log has its error. The client gets no messages until " +
+	"the plugin answers, and the broker keeps asking while the client is connected")
 
-// reauthorizeAll is reauthorize on the request of an operator or plugin. Unless all hooks answer, what they have granted lapses.
+// reauthorizeAll is reauthorize on the request of an operator or plugin. It includes a SUBSCRIBE that is in progress. After an error the
+// session gets no messages until a check has succeeded.
 func (b *Broker) reauthorizeAll(ctx context.Context, username string, c *registry.Client) (changed int, err error) {
-	x, err := b.reauthorize(ctx, username, c, nil)
+	c.Lock()
+	online, _ := c.Connection().(*conn.Conn)
+	c.Unlock()
+	var x reauthorization
+	if online != nil {
+		err = online.AwaitSubscribe(ctx)
+	}
+	if err == nil {
+		x, err = b.reauthorize(ctx, username, c, nil)
+	}
 	if err == nil && x.undecided {
 		err = errUndecided
 	}
-	if err != nil && !errors.Is(err, registry.ErrMigrating) {
-		err = cmp.Or(b.withdrawGrants(c), err)
+	if err != nil {
+		err = cmp.Or(c.RequestCheck(time.Now(), nil), err)
 	}
 	return x.changed, err
-}
-
-// withdrawGrants has the subscriptions that hooks have granted authorized again before the client's next message. It returns once that is stored.
-func (b *Broker) withdrawGrants(c *registry.Client) error {
-	var batch store.Batch
-	c.Lock()
-	st := c.Session()
-	if st != nil && c.Migrating() {
-		c.Unlock()
-		return registry.ErrMigrating
-	}
-	if st != nil {
-		st.ResetGrants(&batch, false)
-		c.StoreRecord()
-		if online := c.Connection(); online != nil {
-			online.Recheck()
-		}
-	}
-	done := b.submit(&batch)
-	c.Unlock()
-	return <-done
 }
 
 var errRightsChanged = errors.New("the client has presented other credentials meanwhile; try again")
@@ -173,12 +140,12 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (permit
 	lapsed := map[string]bool{}
 	if onlyLapsed {
 		for sent, sub := range authorized(&info) {
-			if b.Server.Lapsed(client, info.Principal, sent, sub) {
+			if info.Checks > 0 || b.Server.Lapsed(client, info.Principal, sent, sub) {
 				lapsed[sent] = true
 			}
 		}
 		if len(lapsed) == 0 || !b.Server.HasACL() && !b.Server.ChainOf(client).GrantsByHook() { // or no plugin can decide
-			return nil, len(lapsed) == 0
+			return nil, len(lapsed) == 0 && c.CompleteCheck(client, info.Checks)
 		}
 	}
 	x, err := b.reauthorizeAs(context.Background(), c, &info, client, func(sent string, sub mqtt.Subscription) bool {
@@ -188,7 +155,7 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (permit
 		b.Log.Warn("removed subscriptions that the client is no longer permitted", "client_id", client.Key.ClientID,
 			"mountpoint", client.Key.Mountpoint, "subscriptions", x.changed, "remedy", "explain last lists them")
 	}
-	return x.permitted, !x.undecided && err == nil
+	return x.permitted, !x.undecided && err == nil && (!onlyLapsed || c.CompleteCheck(client, info.Checks))
 }
 
 // authorized yields the subscriptions whose messages a session may have, including ended ones.
@@ -566,8 +533,12 @@ func (b *Broker) reviewer(x hook.Revocation, done func()) func() {
 // refused. It returns immediately.
 func (b *Broker) Reauthorize(username string, key mqtt.SessionKey) {
 	b.background.Go(func() {
-		if c := b.Registry.Get(key); c != nil { // the caller may have replaced the rules of the login, so the client stays connected
-			_, _ = b.forgetDecisions(context.Background(), c)
+		c := b.Registry.Get(key)
+		if c == nil {
+			return
+		}
+		if info, ok := c.Info(false); ok {
+			b.forget(&info) // the caller may have replaced the rules of the login, so the client stays connected
 			_, _ = b.reauthorizeAll(context.Background(), username, c)
 		}
 	})

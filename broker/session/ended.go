@@ -21,6 +21,8 @@ type endedSubscriptions struct {
 	Overflow bool `json:"overflow,omitempty"`
 	// Shared is set if one was a shared subscription, even if List had no room for it.
 	Shared bool `json:"shared,omitempty"`
+	// Checks is State.RequestedChecks. It applies to the active subscriptions too.
+	Checks int `json:"checks,omitempty"`
 
 	endedAt time.Time // of the last subscription that has ended in this process
 	// recent have ended without messages. One moves to List if a message for it was still being routed.
@@ -221,10 +223,31 @@ func (s *State) ResetEndedGrants(incomplete bool) {
 	}
 }
 
-// ResetGrants forgets all that hooks have granted, so that they are asked again. b gets the subscriptions that change. incomplete is that of
-// ResetEndedGrants.
-func (s *State) ResetGrants(b *store.Batch, incomplete bool) {
-	s.ResetEndedGrants(incomplete)
+// RequestCheck notes that the session must get no message before all plugins have decided about all its subscriptions again. The session record
+// must then be stored again.
+func (s *State) RequestCheck() { ensure(&s.ended).Checks++ }
+
+// RequestedChecks returns the number of calls of RequestCheck that no check has followed.
+func (s *State) RequestedChecks() int {
+	if s.ended == nil {
+		return 0
+	}
+	return s.ended.Checks
+}
+
+// CompleteCheck ends the requests, unless there has been another since RequestedChecks returned n. It reports whether it has, and the session
+// record must be stored again.
+func (s *State) CompleteCheck(n int) bool {
+	if n == 0 || n != s.RequestedChecks() {
+		return false
+	}
+	s.ended.Checks = 0
+	return true
+}
+
+// ResetGrants forgets all that hooks have granted, before the session gets another user. b gets the subscriptions that change.
+func (s *State) ResetGrants(b *store.Batch) {
+	s.ResetEndedGrants(true)
 	granted := map[string]mqtt.Subscription{}
 	for sent, sub := range s.Subscriptions() {
 		if sub.ByHook {
@@ -256,7 +279,7 @@ func (s *State) PruneEnded(now time.Time) {
 
 // pruneEnded is separate so that PruneEnded is inlined.
 func (s *State) pruneEnded(now time.Time) {
-	if s.Queue.Len()+s.window.len()+s.backlog.len() == 0 && now.Sub(s.ended.endedAt) > routingTime {
+	if s.Queue.Len()+s.window.len()+s.backlog.len()+s.ended.Checks == 0 && now.Sub(s.ended.endedAt) > routingTime {
 		s.ended = nil
 	}
 }

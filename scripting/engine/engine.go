@@ -465,7 +465,7 @@ func (e *Engine) Plugin() hook.Plugin {
 		BlockingTopics: func(point string) func(string) bool { return topics[point].waits.Matcher() },
 		ByTopic:        func(*hook.Client, string) (hook.Decision, bool) { return hook.Next, !asked && !e.host.Cache.Used() },
 		ReportLost:     mask[onClientOffline].has || mask[onClientGone].has,
-		Forget:         func(c *hook.Client) bool { return e.host.Cache.FromLogin(c) },
+		Forget:         e.host.Cache.Has,
 		DryRun:         e.dryRun,
 		ChangeRefused:  e.warnChangeRefused,
 	}

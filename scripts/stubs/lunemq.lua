@@ -541,7 +541,7 @@ vmq_api = {}
 ---@return string
 function vmq_api.disconnect_by_subscriber_id(subscriber_id, options) end
 
----Calls auth_on_subscribe again for each subscription of a client, removes those that are refused, and returns "ok".
+---Authorizes each subscription of a client again in the background, removes those that are refused, and returns "ok". If the client has rules in auth_cache, they decide: insert the new ones first. While a hook fails, the client's messages are held back.
 ---@param username? string arguments passed to auth_on_subscribe
 ---@param subscriber_id table mountpoint and client_id
 ---@param options? table not used

@@ -228,7 +228,7 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 		}
 		defer release()
 	}
-	r := &response{mountpoint: v.Key.Mountpoint}
+	r, about := &response{mountpoint: v.Key.Mountpoint}, e.cache.subject(v.Key)
 	body := f.body()
 	err = e.call(ctx, t, tenant, body, r)
 	for again := err == errNoMemory && !authorizes(t.Hook) && !e.isRetried(t); again && !v.Client.Ended(); { // a failure would skip the hook
@@ -243,7 +243,7 @@ func (h *Hooks) answer(ctx context.Context, t *target, f fields, v *schema.Value
 		defer r.release()
 		t.finish(err)
 		if err == nil && cacheable && r.age > 0 && a.cacheable() && len(r.body) <= maxCachedAnswer && memory.Reserve(cachedBytes(r.body)) == nil {
-			e.cache.put(time.Now(), t.cacheKey(f), v.Key, s, a, r.age, memory)
+			e.cache.put(time.Now(), t.cacheKey(f), about, s, a, r.age, memory)
 		}
 	}
 	return a, finish, err

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/fair"
@@ -42,12 +43,29 @@ type cache struct {
 	byExpiry map[string]*expiryHeap // by tenant; none is empty
 	byClient map[uint64]*cached     // the newest, by clientHash
 	timer    *time.Timer            // nil while the cache is empty
+	// forgotten counts the calls of forget, by the low bits of clientHash. Written with mu held.
+	forgotten [1024]atomic.Uint32
 }
 
 var clientSeed = maphash.MakeSeed()
 
 // clientHash stands for a client, whose identifier may be long.
 func clientHash(key mqtt.SessionKey) uint64 { return maphash.Comparable(clientSeed, key) }
+
+// subject is the client of a request, at the time at which that is sent.
+type subject struct {
+	client    uint64 // see clientHash
+	forgotten uint32
+}
+
+func (c *cache) subject(client mqtt.SessionKey) subject {
+	h := clientHash(client)
+	return subject{h, c.forgets(h).Load()}
+}
+
+func (c *cache) forgets(client uint64) *atomic.Uint32 {
+	return &c.forgotten[client%uint64(len(c.forgotten))]
+}
 
 // maxCached is the maximum number of cached answers.
 const maxCached = 100_000
@@ -68,11 +86,11 @@ func (c *cache) get(now time.Time, key cacheKey) *answer {
 	return nil
 }
 
-// put adds an answer about a client, and closes memory when that is removed.
-func (c *cache) put(now time.Time, key cacheKey, client mqtt.SessionKey, from *stats, said *answer, age time.Duration, memory *ledger.Hold) {
+// put adds an answer, unless its client has been forgotten since the request. It closes memory when the answer is removed.
+func (c *cache) put(now time.Time, key cacheKey, about subject, from *stats, said *answer, age time.Duration, memory *ledger.Hold) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.capacity == 0 {
+	if c.capacity == 0 || c.forgets(about.client).Load() != about.forgotten {
 		memory.Close()
 		return
 	}
@@ -83,7 +101,7 @@ func (c *cache) put(now time.Time, key cacheKey, client mqtt.SessionKey, from *s
 	if c.entries == nil {
 		c.entries, c.byExpiry, c.byClient = map[cacheKey]*cached{}, map[string]*expiryHeap{}, map[uint64]*cached{}
 	}
-	e := &cached{key: key, from: from, answer: said, expires: now.Add(age), memory: memory, client: clientHash(client)}
+	e := &cached{key: key, from: from, answer: said, expires: now.Add(age), memory: memory, client: about.client}
 	e.older = c.byClient[e.client]
 	if e.older != nil {
 		e.older.newer = e
@@ -113,7 +131,9 @@ func (c *cache) remove(key cacheKey) {
 func (c *cache) forget(client mqtt.SessionKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for e := c.byClient[clientHash(client)]; e != nil; e = e.older {
+	h := clientHash(client)
+	c.forgets(h).Add(1)
+	for e := c.byClient[h]; e != nil; e = e.older {
 		c.removeLocked(e)
 	}
 }

@@ -110,15 +110,17 @@ func TestCache_Reauthorization(t *testing.T) {
 	ask(false, hook.Deny)
 }
 
-// TestCache_Forget: all answers about one client are removed, whichever of them have gone before.
+// TestCache_Forget: all answers about one client are removed, whichever of them have gone before. One that is on its way is not added.
 func TestCache_Forget(t *testing.T) {
 	for gone := range byte(3) {
 		c, s, now := cache{capacity: 10}, new(stats), time.Now()
 		for i := range byte(4) {
-			c.put(now, cacheKey{i}, mqtt.SessionKey{ClientID: fmt.Sprint(i / 3)}, s, &answer{}, time.Hour, nil)
+			c.put(now, cacheKey{i}, c.subject(mqtt.SessionKey{ClientID: fmt.Sprint(i / 3)}), s, &answer{}, time.Hour, nil)
 		}
 		c.remove(cacheKey{gone})
+		inProgress := c.subject(mqtt.SessionKey{ClientID: "0"})
 		c.forget(mqtt.SessionKey{ClientID: "0"})
+		c.put(now, cacheKey{4}, inProgress, s, &answer{}, time.Hour, nil)
 		if c.get(now, cacheKey{3}) == nil || len(c.entries) != 1 || len(c.byClient) != 1 {
 			t.Errorf("without answer %d: %d answers of %d clients are left", gone, len(c.entries), len(c.byClient))
 		}
@@ -132,7 +134,7 @@ func TestCache_Ends(t *testing.T) {
 		c := cache{capacity: 3}
 		var s stats
 		for i := range 5 { // the later, the shorter
-			c.put(time.Now(), cacheKey{byte(i)}, mqtt.SessionKey{}, &s, &answer{}, time.Duration(50-10*i)*time.Second, nil)
+			c.put(time.Now(), cacheKey{byte(i)}, subject{}, &s, &answer{}, time.Duration(50-10*i)*time.Second, nil)
 		}
 		have := func(want string) {
 			t.Helper()
@@ -151,13 +153,13 @@ func TestCache_Ends(t *testing.T) {
 		have("014")
 		<-time.After(11 * time.Second)
 		have("01")
-		c.put(time.Now(), cacheKey{0}, mqtt.SessionKey{}, &s, &answer{}, time.Second, nil)
+		c.put(time.Now(), cacheKey{0}, subject{}, &s, &answer{}, time.Second, nil)
 		<-time.After(2 * time.Second)
 		have("1")
 		<-time.After(time.Minute)
 		have("")
 		c.resize(0)
-		c.put(time.Now(), cacheKey{1}, mqtt.SessionKey{}, &s, &answer{}, time.Second, nil)
+		c.put(time.Now(), cacheKey{1}, subject{}, &s, &answer{}, time.Second, nil)
 		have("")
 	})
 }

@@ -40,7 +40,7 @@ func TestCache_TenantEvictsItsOwn(t *testing.T) {
 	put := func(tenant string, key byte, age time.Duration) {
 		memory := pool.Hold(ledger.Mountpoint(tenant))
 		memory.Charge(1)
-		c.put(now, cacheKey{key}, mqtt.SessionKey{}, new(stats), &answer{}, age, memory)
+		c.put(now, cacheKey{key}, subject{}, new(stats), &answer{}, age, memory)
 	}
 	put("beta", 255, time.Hour)
 	for i := range byte(100) {

@@ -122,7 +122,10 @@ func (c *Client) storeAgain() {
 }
 
 // StoreRecord commits the record of a stored session. Called with the lock held.
-func (c *Client) StoreRecord() {
+func (c *Client) StoreRecord() { c.reg.commit(c.record(), nil) }
+
+// record returns the batch of StoreRecord, which may be empty.
+func (c *Client) record() *store.Batch {
 	var b store.Batch
 	switch {
 	case c.dead || !c.st.Recorded() || c.reg.abandoned.Load():
@@ -131,7 +134,7 @@ func (c *Client) StoreRecord() {
 	case c.away != nil:
 		c.putOffline(&b)
 	}
-	c.reg.commit(&b, nil)
+	return &b
 }
 
 // awaits reports whether a new connection must wait until ready is called. Called with the lock
@@ -215,7 +218,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 	c.setExpiry(n.Expiry, b)
 	c.setPayer(Payer(n.Info))
 	if inherits { // now, because the connection may end before it is accepted
-		c.st.ResetGrants(b, true)
+		c.st.ResetGrants(b)
 	}
 	c.st.Principal, c.st.Owned, c.st.Started = n.Info.Principal, n.Owns, uint32(now.Unix())
 	c.st.Grants = n.Info.Grants()

@@ -3,6 +3,7 @@ package registry
 import (
 	"time"
 
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/session"
@@ -123,4 +124,51 @@ func (c *Client) Refused(now time.Time, items []mqtt.Queued) {
 		c.reg.commit(&b, nil)
 		flush()
 	}
+}
+
+// RequestCheck is session.State.RequestCheck, and returns once that is stored. If outdated is not nil, that connection is closed under the same
+// lock, so that it cannot make the check. The error is ErrMigrating if the session is leaving or has left this node, or that of the store.
+// Called without the lock.
+func (c *Client) RequestCheck(now time.Time, outdated *hook.Client) error {
+	stored := make(chan error, 1)
+	request := func() {
+		if c.dead || c.migratingLocked() {
+			stored <- ErrMigrating
+			return
+		}
+		c.st.RequestCheck()
+		b := c.record()
+		b.Sync = true
+		c.reg.commit(b, func(err error) { stored <- err })
+		if c.conn != nil {
+			c.conn.Recheck()
+		}
+	}
+	closes := func(x *Client) bool {
+		if x != c || c.info != outdated {
+			return false
+		}
+		request()
+		return true
+	}
+	if outdated == nil || !c.reg.disconnect(now, c.key, closes, mqtt.AdministrativeAction, false, nil) {
+		c.Lock()
+		request()
+		c.Unlock()
+	}
+	return <-stored
+}
+
+// CompleteCheck is session.State.CompleteCheck, if the session still has the connection of by. It reports whether no request is left.
+// Called without the lock.
+func (c *Client) CompleteCheck(by *hook.Client, n int) bool {
+	c.Lock()
+	defer c.Unlock()
+	if c.dead || c.conn == nil || c.info != by {
+		return true
+	}
+	if c.st.CompleteCheck(n) {
+		c.StoreRecord()
+	}
+	return c.st.RequestedChecks() == 0
 }

@@ -77,23 +77,24 @@ func TestReauthorize_WhileTheHookFails(t *testing.T) {
 	}
 }
 
-// TestReauthorize_RulesOfTheLogin: only a new login replaces an entry of auth_cache. The subscriptions are checked against that.
+// TestReauthorize_RulesOfTheLogin: only a new login replaces an entry of auth_cache. The subscriptions are checked against that, also those that
+// the ACL file permits.
 func TestReauthorize_RulesOfTheLogin(t *testing.T) {
 	script := func(filter string) string {
 		return on("auth_on_register", `if m.username == "alice" then
 			auth_cache.insert(m.mountpoint, m.client_id, m.username, {}, {{pattern = "`+filter+`"}}) return true end`)
 	}
-	p := startPlant(t, "", script("doors/#"))
+	p := startPlant(t, "plugins.lua = on\nplugins.lua.priority = 1", script("#"))
 	connect := func() *brokertest.Client {
 		c, _ := brokertest.Connect(t, p.Ready["tcp.default"], packet.Connect{Version: mqtt.V311, ClientID: "alice", HasUsername: true, Username: "alice"})
 		return c
 	}
 	alice := connect()
-	alice.Subscribe(1, "doors/a", "doors/b")
+	alice.Subscribe(1, "boiler/a", "doors/a", "doors/b")
 	p.Command("script", "deploy", "path=a.lua", "source="+script("doors/b"))
 	p.Says("session reauthorize username=alice client-id=alice", "Disconnected")
 	alice.Ended()
-	p.publish("doors/a", "doors/b")
+	p.publish("boiler/a", "doors/a", "doors/b")
 	alice = connect()
 	if m := alice.Take(); m.Topic != "doors/b" {
 		t.Errorf("got %s", m.Topic)

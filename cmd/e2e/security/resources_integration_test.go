@@ -1224,7 +1224,7 @@ var floods = []resource{
 			c := x.client()
 			refused(1000, func(i int) error { return c.publish(fmt.Sprint(x.user, "/", i), noise[:largePayload], true) })
 		}
-		return x.fills("tenant_memory") && x.do("session/show") == nil
+		return x.fills("tenant_memory") && x.do("session/show", "--limit", "25") == nil
 	}, use: addRole},
 }
 

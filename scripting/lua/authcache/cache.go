@@ -330,10 +330,10 @@ func (c *Cache) find(key mqtt.SessionKey, owner *hook.Client) (e entry, found bo
 	return e, false
 }
 
-// FromLogin reports whether the entry of a connection was inserted at its login, so that only another login replaces it.
-func (c *Cache) FromLogin(owner *hook.Client) bool {
-	e, found := c.find(owner.Key, owner)
-	return found && e.owner != nil
+// Has reports whether a connection has an entry.
+func (c *Cache) Has(owner *hook.Client) bool {
+	_, found := c.find(owner.Key, owner)
+	return found
 }
 
 // Publish returns the first rule that permits a message of a connection, or nil. found is false if
