@@ -46,6 +46,9 @@ type Command struct {
 	PerNode bool
 	// Idempotent applies to ScopeAny: if every node returns ErrNotFound, the result is Done and not an error.
 	Idempotent bool
+	// Everywhere applies to ScopeAny: the other nodes run the command even if this one has found its object. An error of any
+	// node but ErrNotFound fails it. A node that does not answer does so only if no other has found the object.
+	Everywhere bool
 	// Compare, if set, may add findings to the merged table that follow only from the results of all nodes
 	// together. nodes are those that have answered.
 	Compare func(t *Table, nodes []string)

@@ -114,10 +114,10 @@ func (r *Registry) execute(ctx context.Context, c *Call) (Result, error) {
 		}
 	case ScopeAny:
 		res, err := r.ExecuteLocal(ctx, c)
-		if !errors.Is(err, ErrNotFound) {
+		if !errors.Is(err, ErrNotFound) && !c.Command.Everywhere {
 			return res, err
 		}
-		return r.executeOnOthers(ctx, c, others, err)
+		return r.executeOnOthers(ctx, c, others, res, err)
 	case ScopeSelected, ScopeAllByDefault:
 		return r.executeSelected(ctx, c, others)
 	}
@@ -334,22 +334,30 @@ func (r *Registry) fanOut(ctx context.Context, c *Call, nodes []string) []Reply 
 	return list
 }
 
-// executeOnOthers runs a call on other nodes after this one has returned ErrNotFound.
-func (r *Registry) executeOnOthers(ctx context.Context, c *Call, nodes []string, here error) (Result, error) {
-	unanswered := ""
+// executeOnOthers runs a call on other nodes after this one has returned res and here, which is ErrNotFound unless the command has Everywhere.
+func (r *Registry) executeOnOthers(ctx context.Context, c *Call, nodes []string, res Result, here error) (Result, error) {
+	unanswered, found := "", here == nil
 	var failed error
+	if !errors.Is(here, ErrNotFound) {
+		failed = here
+	}
 	for _, a := range r.fanOut(ctx, c, nodes) {
 		switch {
 		case a.Err == nil:
-			return a.Result, nil
+			if !found {
+				res, found = a.Result, true
+			}
 		case a.NoAnswer:
 			unanswered += "; " + a.Err.Error()
 		case !strings.Contains(a.Err.Error(), ErrNotFound.Error()): // errors travel between nodes as text
 			failed = a.Err
 		}
 	}
-	if failed != nil {
+	switch {
+	case failed != nil && (!found || c.Command.Everywhere):
 		return nil, failed
+	case found:
+		return res, nil
 	}
 	if c.Command.Idempotent && unanswered == "" {
 		return Done, nil

@@ -268,6 +268,9 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 	// RecheckAdmission finds the client from now on. It may have missed it while it was being authenticated.
 	a.conn.epoch = a.conn.srv.epochs.current.Load()
 	admission := a.conn.srv.admits(a.conn.listener, a.conn.info)
+	if admission.Decision == hook.OK && a.conn.hasOutdatedRules() {
+		admission = outdatedLogin
+	}
 	if err == nil && admission.Decision == hook.OK {
 		a.conn.lendBuffer()
 		cl.Session().Keep()

@@ -70,7 +70,6 @@ type pendingWork struct {
 	live       map[uint64]uint64  // liveSum by liveKey, see noteLive; nil = not noted
 	livePeak   int                // see shrink.Delete
 	idle       []func()           // called once no input of the client is being processed
-	subscribed chan struct{}      // see AwaitSubscribe; nil = nobody waits
 	throttled  time.Time          // input is paused until this time
 	stuck      time.Time          // when the socket stopped being writable
 	unwritten  []unwritten        // oldest first
@@ -92,8 +91,7 @@ func (w *pendingWork) empty() bool {
 
 // hasInput reports whether input is paused, holds memory, or is waited for.
 func (w *pendingWork) hasInput() bool {
-	return !w.throttled.IsZero() || w.routes != routesReady || w.parked.bytes != 0 || w.input.account != nil || w.reservation != nil || w.idle != nil ||
-		w.subscribed != nil
+	return !w.throttled.IsZero() || w.routes != routesReady || w.parked.bytes != 0 || w.input.account != nil || w.reservation != nil || w.idle != nil
 }
 
 // hasOutput reports whether deliveries are still to be fetched, stored or written.

@@ -116,7 +116,7 @@ const maxInlineChecks = 64
 
 // plainlyPermitted reports whether a short check shows that the client has lost nothing. Called with the lock held.
 func (c *Conn) plainlyPermitted(st *session.State) bool {
-	if st.SubscriptionCount() > maxInlineChecks || st.RequestedChecks() > 0 || !c.stillAdmitted() {
+	if st.SubscriptionCount() > maxInlineChecks || st.RequestedCheck() != 0 || !c.stillAdmitted() {
 		return false
 	}
 	needsCheck := func(sent string, sub mqtt.Subscription) bool {
@@ -191,7 +191,7 @@ func (c *Conn) resumePermissions(now time.Time, cl *registry.Client, reassess, u
 	}
 	st.PruneEnded(now)
 	c.SyncFilter(cl)
-	if st.SubscriptionCount() > 0 || st.Ended() != nil || st.RequestedChecks() > 0 {
+	if st.SubscriptionCount() > 0 || st.Ended() != nil || st.RequestedCheck() != 0 {
 		c.epoch = unchecked
 	}
 	if !reassess || st.NameOnly() {

@@ -78,6 +78,10 @@ type Server struct {
 	// GrantsChanged is called after a re-authentication has changed the permissions of a client. It must not block.
 	GrantsChanged func(key mqtt.SessionKey)
 
+	// SubscribeFence has the session checked again after an outdated subscription. LoginFence closes the connection after an outdated login,
+	// if a plugin keeps rules from that.
+	SubscribeFence, LoginFence Fence
+
 	// Connected counts accepted connections, ConnectedWS those of them that came
 	// over WebSocket.
 	Connected, ConnectedWS atomic.Int64

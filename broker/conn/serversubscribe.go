@@ -54,6 +54,7 @@ type serverSubscribe struct {
 	as         *hook.Client
 	connecting *Conn // whose CONNACK waits; nil for a command
 
+	began    time.Time // of the first authorize
 	granted  []hook.Topic
 	refused  error       // the first refusal
 	retained []retainJob // for connecting to start after CONNACK
@@ -92,6 +93,7 @@ func (x *serverSubscribe) authorize(ctx context.Context, asked hook.Topic) (err 
 	}
 	s, q := x.srv, &hook.Subscribe{Client: x.as, Topics: []hook.Topic{asked}}
 	epoch := s.epochs.current.Load()
+	x.began = cmp.Or(x.began, time.Now())
 	v, mod := s.MaySubscribe(ctx, s.ChainOf(x.as), q)
 	refusals := applyVerdicts(q, v, mod)
 	for i, t := range q.Topics {
@@ -174,6 +176,7 @@ func (x *serverSubscribe) apply(unavailable error, stored chan<- error) (made []
 	case x.busy(online):
 		return nil, false, errSessionBusy
 	}
+	x.srv.checkIfOutdated(cl, x.began)
 	var b store.Batch
 	wanted := x.granted
 	x.granted = nil

@@ -10,7 +10,6 @@ const (
 	loadingBacklog                        // loadBacklog
 	sendingRetained                       // sendRetained
 	callingOnDeliver                      // callOnDeliver
-	subscribing                           // from checkFilters until addSubscriptions; not reset if the connection ends
 )
 
 // pauseReason is a reason to pause input that must be remembered, so that its end wakes the connection. inputPaused

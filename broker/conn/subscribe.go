@@ -71,7 +71,6 @@ func (in *reader) checkFilters(now time.Time, on executor, slot session.Slot, p 
 		}
 		q.Topics[i] = hook.Topic{Filter: f.Filter, Subscription: sub, Code: code}
 	}
-	in.conn.running.add(subscribing)
 	in.conn.unlock(cl)
 	if in.conn.srv.Trace.On() {
 		filters := make([]string, len(p.Topics))
@@ -130,7 +129,7 @@ func (in *reader) authorizeSubscribe(now time.Time, on executor, slot session.Sl
 	}
 	var set changeSet
 	var granted []hook.Topic
-	in.conn.inCommitTurn(on, func() { set, granted = in.addSubscriptions(asked, q.Topics, codes, byPlugin, feeds, epoch) })
+	in.conn.inCommitTurn(on, func() { set, granted = in.addSubscriptions(now, asked, q.Topics, codes, byPlugin, feeds, epoch) })
 	feeds.closeUnused()
 	in.replies = append(in.replies, reply{slot: slot, kind: session.WantSubscribe, subs: codes, user: user,
 		reason: reason, jobs: set.jobs, feedings: set.feedings, made: set.made, stored: len(set.made) > 0})
@@ -210,19 +209,18 @@ func applyVerdicts(q *hook.Subscribe, v hook.Verdict, mod *hook.SubscribeResult)
 }
 
 // addSubscriptions makes the subscriptions and fills codes. It returns the changes and the granted topics.
-// asked are the client's entries; topics and byPlugin are the results of applyVerdicts. epoch was read before the plugins were asked.
+// asked are the client's entries; topics and byPlugin are the results of applyVerdicts. began and epoch are from before the plugins were asked.
 //
 // If a plugin refuses a filter, an existing subscription made from it ends, so that the client gets only what SUBACK
 // says. It stays if the plugin has failed, or if the broker itself refuses the filter.
-func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.ReasonCode,
+func (in *reader) addSubscriptions(began time.Time, asked, topics []hook.Topic, codes []mqtt.ReasonCode,
 	byPlugin []*hook.Verdict, feeds openedFeeds, epoch uint32) (set changeSet, granted []hook.Topic) {
 	set.feeds = feeds
 	origins := originsOf(asked, topics)
 	byHook := in.grantedByHook(origins, topics, epoch)
 	cl := in.conn.lock()
 	defer in.conn.unlock(cl)
-	defer in.conn.endSubscribe()
-	if cl == nil || !cl.Attached(in.conn) || in.conn.ended {
+	if cl == nil || !cl.Attached(in.conn) {
 		refuseAll(codes, mqtt.UnspecifiedError)
 		return set, nil
 	}
@@ -237,6 +235,9 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 		if i%filterChunk == filterChunk-1 && !in.yieldLock(cl) {
 			refuseAll(codes[min(i, len(codes)):], mqtt.UnspecifiedError)
 			break
+		}
+		if i == 0 || i%filterChunk == filterChunk-1 { // once for each hold of the lock
+			in.conn.srv.checkIfOutdated(cl, began)
 		}
 		if i%subtrie.PrefetchWidth == 0 {
 			in.prefetchRoutes(topics[i:])
@@ -291,37 +292,6 @@ func (in *reader) addSubscriptions(asked, topics []hook.Topic, codes []mqtt.Reas
 	}
 	in.endRemovals(cl, &set)
 	return set, granted
-}
-
-// AwaitSubscribe waits until a SUBSCRIBE about which plugins are being asked has made its subscriptions. Later ones are not awaited. The
-// error is that of ctx. Called without the lock.
-func (c *Conn) AwaitSubscribe(ctx context.Context) error {
-	cl := c.lock()
-	if c.ended || !c.running.has(subscribing) {
-		c.unlock(cl)
-		return nil
-	}
-	w := c.ensurePending()
-	if w.subscribed == nil {
-		w.subscribed = make(chan struct{})
-	}
-	made := w.subscribed
-	c.unlock(cl)
-	select {
-	case <-made:
-	case <-c.info.WaitContext(context.Background()).Done():
-	case <-ctx.Done():
-	}
-	return ctx.Err()
-}
-
-// endSubscribe ends the wait of AwaitSubscribe. Called with the lock held.
-func (c *Conn) endSubscribe() {
-	c.running.remove(subscribing)
-	if w := c.pending; w != nil && w.subscribed != nil {
-		close(w.subscribed)
-		w.subscribed = nil
-	}
 }
 
 // addSubscription makes one subscription. Called with the lock held.

@@ -227,13 +227,13 @@ func (b *Broker) subscriptionCommands(host *Broker) []admin.Command {
 			},
 		},
 		{
-			Path: "session reauthorize", Changes: true, Scope: admin.ScopeAny,
+			Path: "session reauthorize", Changes: true, Scope: admin.ScopeAny, Everywhere: true,
 			Doc: "Authorize all subscriptions of a client again\n\nSubscriptions that the plugins now refuse are removed, and their modifications are applied. " +
 				"A client with rules in auth_cache is disconnected, and checked when it returns. If a hook does not answer, the command fails and the client's messages are held back.",
 			Args:  []admin.Arg{{Name: "username", Doc: "user name to authorize the subscriptions for", Required: true}, id},
 			Flags: []admin.Flag{mountpoint},
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
-				return b.reauthorizeSession(ctx, c.Arg("username"), keyOf(c))
+				return b.reauthorizeSession(ctx, host, c.Arg("username"), keyOf(c))
 			},
 		},
 	}

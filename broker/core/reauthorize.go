@@ -57,18 +57,15 @@ func (b *Broker) reauthorize(ctx context.Context, username string, c *registry.C
 	}
 }
 
-// reauthorizeSession implements session reauthorize.
-func (b *Broker) reauthorizeSession(ctx context.Context, username string, key mqtt.SessionKey) (admin.Result, error) {
-	c := b.Registry.Get(key)
+// reauthorizeSession implements session reauthorize for the node b on the machine of host.
+func (b *Broker) reauthorizeSession(ctx context.Context, host *Broker, username string, key mqtt.SessionKey) (admin.Result, error) {
+	host.Server.LoginFence.Raise(key)
+	c, connection, needsLogin := b.forget(key)
 	if c == nil {
 		return nil, fmt.Errorf("%w: %s", admin.ErrNotFound, key.ClientID)
 	}
-	info, ok := c.Info(false)
-	if !ok {
-		return nil, fmt.Errorf("%w: %s", admin.ErrNotFound, key.ClientID)
-	}
-	if b.forget(&info) && info.Online {
-		return admin.Text("Disconnected: the client gets its rules when it logs in, and its subscriptions are checked then"), c.RequestCheck(time.Now(), info.Client)
+	if needsLogin {
+		return admin.Text("Disconnected: the client gets its rules when it logs in, and its subscriptions are checked then"), c.DeferCheck(time.Now(), connection)
 	}
 	switch changed, err := b.reauthorizeAll(ctx, username, c); {
 	case err != nil:
@@ -79,34 +76,37 @@ func (b *Broker) reauthorizeSession(ctx context.Context, username string, key mq
 	return admin.Done, nil
 }
 
-// forget is hook.Chain.Forget for a session.
-func (b *Broker) forget(info *registry.Info) (needsLogin bool) {
-	return b.Server.Chain().Forget(cmp.Or(info.Client, &hook.Client{Key: info.Key}))
+// forget outdates the cached decisions about a client, and those about its subscriptions that are in progress. It returns the session, or nil, and
+// its connection if that needs a new login (hook.Plugin.Forget).
+func (b *Broker) forget(key mqtt.SessionKey) (c *registry.Client, connection *hook.Client, needsLogin bool) {
+	b.Server.Chain().Forget(&hook.Client{Key: key})
+	b.Server.SubscribeFence.Raise(key) // afterwards, because a decision may have used the cache
+	c = b.Registry.Get(key)
+	if c == nil {
+		return nil, nil, false
+	}
+	info, ok := c.Info(false)
+	if !ok {
+		return nil, nil, false
+	}
+	return c, info.Client, info.Client != nil && !info.Client.Ended() && b.Server.Chain().Forget(info.Client)
 }
 
 var errUndecided = errors.New("a plugin has failed to decide about a subscription; the log has its error. The client gets no messages until " +
 	"the plugin answers, and the broker keeps asking while the client is connected")
 
-// reauthorizeAll is reauthorize on the request of an operator or plugin. It includes a SUBSCRIBE that is in progress. After an error the
-// session gets no messages until a check has succeeded.
+// reauthorizeAll is reauthorize on the request of an operator or plugin. If it fails, the session gets no messages until a check has succeeded.
 func (b *Broker) reauthorizeAll(ctx context.Context, username string, c *registry.Client) (changed int, err error) {
-	c.Lock()
-	online, _ := c.Connection().(*conn.Conn)
-	c.Unlock()
-	var x reauthorization
-	if online != nil {
-		err = online.AwaitSubscribe(ctx)
-	}
-	if err == nil {
-		x, err = b.reauthorize(ctx, username, c, nil)
-	}
+	check, migrating := c.BeginCheck()
+	x, err := b.reauthorize(ctx, username, c, nil)
 	if err == nil && x.undecided {
 		err = errUndecided
 	}
 	if err != nil {
-		err = cmp.Or(c.RequestCheck(time.Now(), nil), err)
+		return x.changed, cmp.Or(c.DeferCheck(time.Now(), nil), err)
 	}
-	return x.changed, err
+	c.CompleteCheck(nil, check)
+	return x.changed, migrating
 }
 
 var errRightsChanged = errors.New("the client has presented other credentials meanwhile; try again")
@@ -140,12 +140,12 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (permit
 	lapsed := map[string]bool{}
 	if onlyLapsed {
 		for sent, sub := range authorized(&info) {
-			if info.Checks > 0 || b.Server.Lapsed(client, info.Principal, sent, sub) {
+			if info.Check != 0 || b.Server.Lapsed(client, info.Principal, sent, sub) {
 				lapsed[sent] = true
 			}
 		}
 		if len(lapsed) == 0 || !b.Server.HasACL() && !b.Server.ChainOf(client).GrantsByHook() { // or no plugin can decide
-			return nil, len(lapsed) == 0 && c.CompleteCheck(client, info.Checks)
+			return nil, len(lapsed) == 0 && c.CompleteCheck(client, info.Check)
 		}
 	}
 	x, err := b.reauthorizeAs(context.Background(), c, &info, client, func(sent string, sub mqtt.Subscription) bool {
@@ -155,7 +155,7 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (permit
 		b.Log.Warn("removed subscriptions that the client is no longer permitted", "client_id", client.Key.ClientID,
 			"mountpoint", client.Key.Mountpoint, "subscriptions", x.changed, "remedy", "explain last lists them")
 	}
-	return x.permitted, !x.undecided && err == nil && (!onlyLapsed || c.CompleteCheck(client, info.Checks))
+	return x.permitted, !x.undecided && err == nil && (!onlyLapsed || c.CompleteCheck(client, info.Check))
 }
 
 // authorized yields the subscriptions whose messages a session may have, including ended ones.
@@ -533,12 +533,7 @@ func (b *Broker) reviewer(x hook.Revocation, done func()) func() {
 // refused. It returns immediately.
 func (b *Broker) Reauthorize(username string, key mqtt.SessionKey) {
 	b.background.Go(func() {
-		c := b.Registry.Get(key)
-		if c == nil {
-			return
-		}
-		if info, ok := c.Info(false); ok {
-			b.forget(&info) // the caller may have replaced the rules of the login, so the client stays connected
+		if c, _, _ := b.forget(key); c != nil { // the caller may have replaced the rules of the login, so the client stays connected
 			_, _ = b.reauthorizeAll(context.Background(), username, c)
 		}
 	})

@@ -2,6 +2,8 @@ package core_test
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,7 +14,6 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/hook"
-	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 )
 
@@ -34,20 +35,91 @@ func (p *slowAuthorizer) AuthOnSubscribe(context.Context, *hook.Subscribe) (hook
 	return hook.Accept, nil
 }
 
-// TestReauthorize_SubscribeInProgress: a grant that was decided before the command does not outlast it.
-func TestReauthorize_SubscribeInProgress(t *testing.T) {
+func startSlowAuthorizer(t *testing.T) (*brokertest.Broker, *slowAuthorizer) {
+	p := &slowAuthorizer{Plugin: brokertest.Hooks("slow", nil)}
+	rules := filepath.Join(t.TempDir(), "acl")
+	if err := os.WriteFile(rules, []byte("topic write #\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{p},
+		Set: []string{"plugins.slow=on", "plugins.slow.priority=1", "acl.acl_file=" + rules}}), p
+}
+
+func (p *slowAuthorizer) revoke(t *testing.T, b *brokertest.Broker, want string) {
+	t.Helper()
+	synctest.Wait()
+	p.revoked.Store(true)
+	if got := b.Admin("session reauthorize username= client-id=c"); !strings.Contains(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
+
+// TestReauthorize_SubscriptionInProgress: a grant that was decided before the command does not outlast it.
+func TestReauthorize_SubscriptionInProgress(t *testing.T) {
+	for name, subscribe := range map[string]func(*brokertest.Broker, *brokertest.Client){
+		"SUBSCRIBE": func(_ *brokertest.Broker, c *brokertest.Client) { c.Subscribe(1, "t") },
+		"command":   func(b *brokertest.Broker, _ *brokertest.Client) { b.Admin("session subscribe client-id=c topic=t") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b, p := startSlowAuthorizer(t)
+				c, _ := b.Connect(packet.Connect{ClientID: "c"})
+				go subscribe(b, c)
+				p.revoke(t, b, "Unchanged")
+				timetest.Sleep(time.Second + time.Millisecond)
+				publisher, _ := b.Connect(packet.Connect{ClientID: "p"})
+				publisher.Publish(packet.Publish{Topic: "t", QoS: 1})
+				timetest.Sleep(2 * time.Second)
+				if c.Quiet(); b.Router.Subscriptions() != 0 {
+					t.Error("the subscription is left")
+				}
+			})
+		})
+	}
+}
+
+// TestReauthorize_ForgottenSubscription: the messages of an ended subscription are not sent, even if the session had no room to remember it.
+func TestReauthorize_ForgottenSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &slowAuthorizer{Plugin: brokertest.Hooks("slow", nil)}
-		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{p}, Set: []string{"plugins.slow=on", "plugins.slow.priority=1"}})
-		c, _ := b.Connect(packet.Connect{ClientID: "c"})
-		c.Send(&packet.Subscribe{PacketID: 1, Topics: []packet.TopicFilter{{Filter: "t"}}})
-		synctest.Wait()
-		p.revoked.Store(true)
-		if got := b.Admin("session reauthorize username=u client-id=c"); !strings.Contains(got, "Done") {
-			t.Errorf("got %q", got)
+		b, p := startSlowAuthorizer(t)
+		c, _ := b.Connect(packet.Connect{ClientID: "c", ReceiveMaximum: 1})
+		filters := []string{strings.Repeat("x", 4040), "t"}
+		c.Subscribe(1, filters...)
+		publisher, _ := b.Connect(packet.Connect{ClientID: "p"})
+		for _, topic := range append(filters, filters...) {
+			publisher.Publish(packet.Publish{Topic: topic, QoS: 1})
 		}
-		if codes := brokertest.Next[*packet.Suback](c).Codes; codes[0] != mqtt.Success || b.Router.Subscriptions() != 0 {
-			t.Errorf("got %v, and %d subscriptions are left", codes, b.Router.Subscriptions())
+		first := brokertest.Next[*packet.Publish](c)
+		c.Send(&packet.Unsubscribe{PacketID: 1, Filters: filters})
+		brokertest.Next[*packet.Unsuback](c)
+		p.revoke(t, b, "Unchanged")
+		c.Send(&packet.Puback{Ack: packet.Ack{PacketID: first.PacketID}})
+		c.Quiet()
+	})
+}
+
+// slowLogin is a plugin that takes a second for a login, and keeps rules from it.
+type slowLogin struct{ broker.Plugin }
+
+func (p slowLogin) Hooks() hook.Plugin {
+	return hook.Plugin{Hooks: p, Blocks: func(string) bool { return true }, Forget: func(*hook.Client) bool { return true }}
+}
+
+func (slowLogin) AuthOnRegister(context.Context, *hook.Register) (hook.Verdict, *hook.RegisterResult) {
+	timetest.Sleep(time.Second)
+	return hook.Accept, nil
+}
+
+// TestReauthorize_LoginInProgress: its rules may be from before the command, so the client must log in again.
+func TestReauthorize_LoginInProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Plugins: []broker.Plugin{slowLogin{brokertest.Hooks("slow", nil)}},
+			Set: []string{"plugins.slow=on", "plugins.slow.priority=1", "allow_anonymous=off"}})
+		time.AfterFunc(time.Millisecond, func() { b.Admin("session reauthorize username= client-id=c") })
+		for _, outdated := range []bool{true, false} {
+			if _, ack := b.TryConnect(packet.Connect{ClientID: "c"}); (ack == nil) != outdated {
+				t.Errorf("outdated %t: got %v", outdated, ack)
+			}
 		}
 	})
 }

@@ -3,6 +3,7 @@ package session
 import (
 	"encoding/json"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -21,9 +22,12 @@ type endedSubscriptions struct {
 	Overflow bool `json:"overflow,omitempty"`
 	// Shared is set if one was a shared subscription, even if List had no room for it.
 	Shared bool `json:"shared,omitempty"`
-	// Checks is State.RequestedChecks. It applies to the active subscriptions too.
-	Checks int `json:"checks,omitempty"`
+	// Unlisted is set if List had no room for one that a hook has granted.
+	Unlisted bool `json:"unlisted,omitempty"`
+	// Unchecked is set by State.RequestCheck. It applies to the active subscriptions too.
+	Unchecked bool `json:"unchecked,omitempty"`
 
+	check   uint64    // see checkNumbers; 0 if the request is from the record
 	endedAt time.Time // of the last subscription that has ended in this process
 	// recent have ended without messages. One moves to List if a message for it was still being routed.
 	recent []endedSubscription
@@ -170,8 +174,12 @@ func (s *State) addEnded(e endedSubscription) (changed bool) {
 	full := !l.Overflow && endedBytes(l.List)+e.bytes() > maxEndedBytes
 	l.List = slices.DeleteFunc(l.List, func(x endedSubscription) bool { return x.Sent == e.Sent || full && !s.MayHold(x.subscription()) })
 	if endedBytes(l.List)+e.bytes() > maxEndedBytes {
-		first := !l.Overflow && !e.ByHook // what a hook has granted stands
-		l.Overflow = l.Overflow || first
+		flag := &l.Overflow
+		if e.ByHook && !l.Unchecked { // what a hook has granted stands
+			flag = &l.Unlisted
+		}
+		first := !l.Overflow && !*flag
+		*flag = true
 		return first || len(l.List) < had
 	}
 	l.List = append(l.List, e)
@@ -223,25 +231,30 @@ func (s *State) ResetEndedGrants(incomplete bool) {
 	}
 }
 
-// RequestCheck notes that the session must get no message before all plugins have decided about all its subscriptions again. The session record
-// must then be stored again.
-func (s *State) RequestCheck() { ensure(&s.ended).Checks++ }
+// checkNumbers numbers the requests of all sessions.
+var checkNumbers atomic.Uint64
 
-// RequestedChecks returns the number of calls of RequestCheck that no check has followed.
-func (s *State) RequestedChecks() int {
-	if s.ended == nil {
-		return 0
-	}
-	return s.ended.Checks
+// RequestCheck notes that the session must get no message before all plugins have decided about all its subscriptions again. What hooks have
+// granted to subscriptions that it has forgotten ends. The session record must then be stored again.
+func (s *State) RequestCheck() {
+	l := ensure(&s.ended)
+	l.Unchecked, l.check, l.Overflow = true, checkNumbers.Add(1), l.Overflow || l.Unlisted
 }
 
-// CompleteCheck ends the requests, unless there has been another since RequestedChecks returned n. It reports whether it has, and the session
-// record must be stored again.
-func (s *State) CompleteCheck(n int) bool {
-	if n == 0 || n != s.RequestedChecks() {
+// RequestedCheck returns a number for the latest RequestCheck, or 0 if a check has followed it.
+func (s *State) RequestedCheck() uint64 {
+	if s.ended == nil || !s.ended.Unchecked {
+		return 0
+	}
+	return s.ended.check + 1
+}
+
+// CompleteCheck ends the request with a number, unless another has followed. It reports whether the session record must be stored again.
+func (s *State) CompleteCheck(number uint64) bool {
+	if number == 0 || number != s.RequestedCheck() {
 		return false
 	}
-	s.ended.Checks = 0
+	s.ended.Unchecked = false
 	return true
 }
 
@@ -279,7 +292,7 @@ func (s *State) PruneEnded(now time.Time) {
 
 // pruneEnded is separate so that PruneEnded is inlined.
 func (s *State) pruneEnded(now time.Time) {
-	if s.Queue.Len()+s.window.len()+s.backlog.len()+s.ended.Checks == 0 && now.Sub(s.ended.endedAt) > routingTime {
+	if s.Queue.Len()+s.window.len()+s.backlog.len() == 0 && !s.ended.Unchecked && now.Sub(s.ended.endedAt) > routingTime {
 		s.ended = nil
 	}
 }

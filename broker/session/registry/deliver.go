@@ -139,7 +139,7 @@ func (c *Client) NoteLate(now time.Time, sub mqtt.Subscription) {
 	c.endedChanged(c.st.NoteLate(now, sub))
 }
 
-// endedChanged takes the result of session.State.NoteStray, NoteRouted or NoteLate. Called with the lock held.
+// endedChanged takes the result of session.State.NoteStray and similar methods. Called with the lock held.
 func (c *Client) endedChanged(changed bool) {
 	if !changed {
 		return

@@ -126,23 +126,38 @@ func (c *Client) Refused(now time.Time, items []mqtt.Queued) {
 	}
 }
 
-// RequestCheck is session.State.RequestCheck, and returns once that is stored. If outdated is not nil, that connection is closed under the same
+// RequestCheck calls session.State.RequestCheck, and has the result stored and checked. The caller holds the lock.
+func (c *Client) RequestCheck() {
+	c.st.RequestCheck()
+	c.endedChanged(true)
+}
+
+// BeginCheck is session.State.RequestCheck for a caller that makes the check itself, so that the request follows a session that migrates
+// meanwhile. It returns the number for CompleteCheck, and ErrMigrating if it is too late for that. Called without the lock.
+func (c *Client) BeginCheck() (number uint64, err error) {
+	c.Lock()
+	defer c.Unlock()
+	if c.dead || c.migratingLocked() {
+		return 0, ErrMigrating
+	}
+	c.st.RequestCheck()
+	return c.st.RequestedCheck(), nil
+}
+
+// DeferCheck is RequestCheck, and returns once that is stored. If outdated is not nil, that connection is closed under the same
 // lock, so that it cannot make the check. The error is ErrMigrating if the session is leaving or has left this node, or that of the store.
 // Called without the lock.
-func (c *Client) RequestCheck(now time.Time, outdated *hook.Client) error {
+func (c *Client) DeferCheck(now time.Time, outdated *hook.Client) error {
 	stored := make(chan error, 1)
 	request := func() {
 		if c.dead || c.migratingLocked() {
 			stored <- ErrMigrating
 			return
 		}
-		c.st.RequestCheck()
+		c.RequestCheck()
 		b := c.record()
 		b.Sync = true
 		c.reg.commit(b, func(err error) { stored <- err })
-		if c.conn != nil {
-			c.conn.Recheck()
-		}
 	}
 	closes := func(x *Client) bool {
 		if x != c || c.info != outdated {
@@ -159,16 +174,16 @@ func (c *Client) RequestCheck(now time.Time, outdated *hook.Client) error {
 	return <-stored
 }
 
-// CompleteCheck is session.State.CompleteCheck, if the session still has the connection of by. It reports whether no request is left.
-// Called without the lock.
-func (c *Client) CompleteCheck(by *hook.Client, n int) bool {
+// CompleteCheck is session.State.CompleteCheck. by, unless it is nil, is the connection whose rights were checked, and the session must still
+// have it. CompleteCheck reports whether that connection may continue. Called without the lock.
+func (c *Client) CompleteCheck(by *hook.Client, number uint64) bool {
 	c.Lock()
 	defer c.Unlock()
-	if c.dead || c.conn == nil || c.info != by {
+	if c.dead || by != nil && (c.conn == nil || c.info != by) {
 		return true
 	}
-	if c.st.CompleteCheck(n) {
+	if c.st.CompleteCheck(number) {
 		c.StoreRecord()
 	}
-	return c.st.RequestedChecks() == 0
+	return c.st.RequestedCheck() == 0
 }

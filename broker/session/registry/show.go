@@ -168,7 +168,7 @@ type Info struct {
 	Left          time.Time // when the last connection ended; zero while there is one
 	Subscriptions map[string]mqtt.Subscription
 	Ended         map[string]mqtt.Subscription // see session.State.Ended
-	Checks        int                          // see session.State.RequestedChecks
+	Check         uint64                       // see session.State.RequestedCheck
 }
 
 // Info returns a description of the client. ok is false if the client has been removed.
@@ -184,7 +184,7 @@ func (c *Client) Info(subscriptions bool) (i Info, ok bool) {
 		Principal: s.Principal,
 		Online:    c.online, Persistent: s.Persistent(), Queued: queued,
 		QueueBytes: bytes, Inflight: s.Inflight(), Since: time.Unix(int64(s.Since), 0),
-		Started: time.Unix(int64(s.Started), 0), Checks: s.RequestedChecks()}
+		Started: time.Unix(int64(s.Started), 0), Check: s.RequestedCheck()}
 	if number, _ := s.Oldest(); number != 0 {
 		i.Oldest, _ = s.Arrived(number)
 	}
