@@ -148,21 +148,23 @@ func (c *Client) MaySubscribe(sent string) error {
 	return err
 }
 
-// A tenant's session may have memory_limit divided by sessionSizeShare of subscriptions, and at least minSessionSize bytes. Commands,
-// reviews, takeovers and migrations work on copies of them, for a few sessions at a time.
+// A tenant's session may have memory_limit divided by sessionSizeShare of subscriptions, within the two bounds in bytes. Commands,
+// reviews, takeovers and migrations work on copies of them, for a few sessions at a time. The upper bound limits the time of a migration.
 const (
 	sessionSizeShare = 256
 	minSessionSize   = 1 << 20
+	maxSessionSize   = 8 << 20
 )
 
-var errLargeSession = fmt.Errorf("the subscriptions of one session of a tenant may take 1/%d of memory_limit; use wildcards or several clients, or raise the limit", sessionSizeShare)
+var errLargeSession = fmt.Errorf("the subscriptions of one session of a tenant may take 1/%d of memory_limit, and at most %d MB; use wildcards or several clients",
+	sessionSizeShare, maxSessionSize>>20)
 
 func (r *Registry) exceedsSessionSize(bytes int64) bool {
 	if bytes <= minSessionSize {
 		return false
 	}
 	_, limit := r.memory()
-	return limit > 0 && bytes > limit/sessionSizeShare
+	return bytes > maxSessionSize || limit > 0 && bytes > limit/sessionSizeShare
 }
 
 // MayGrow returns an error, usually ErrRoom, if the client's user has no room for so many more bytes in its session. The caller
