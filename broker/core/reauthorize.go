@@ -145,7 +145,10 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (permit
 			}
 		}
 		if len(lapsed) == 0 || !b.Server.HasACL() && !b.Server.ChainOf(client).GrantsByHook() { // or no plugin can decide
-			return nil, len(lapsed) == 0 && c.CompleteCheck(client, info.Check)
+			if len(lapsed) == 0 {
+				c.CompleteCheck(client, info.Check)
+			}
+			return nil, len(lapsed) == 0
 		}
 	}
 	x, err := b.reauthorizeAs(context.Background(), c, &info, client, func(sent string, sub mqtt.Subscription) bool {
@@ -155,7 +158,11 @@ func (b *Broker) reauthorizeClient(client *hook.Client, onlyLapsed bool) (permit
 		b.Log.Warn("removed subscriptions that the client is no longer permitted", "client_id", client.Key.ClientID,
 			"mountpoint", client.Key.Mountpoint, "subscriptions", x.changed, "remedy", "explain last lists them")
 	}
-	return x.permitted, !x.undecided && err == nil && (!onlyLapsed || c.CompleteCheck(client, info.Check))
+	decided = !x.undecided && err == nil
+	if decided && onlyLapsed {
+		c.CompleteCheck(client, info.Check) // the source of a later request makes the check, or has the connection suspended again
+	}
+	return x.permitted, decided
 }
 
 // authorized yields the subscriptions whose messages a session may have, including ended ones.

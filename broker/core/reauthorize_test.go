@@ -83,7 +83,7 @@ func TestReauthorize_ForgottenSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, p := startSlowAuthorizer(t)
 		c, _ := b.Connect(packet.Connect{ClientID: "c", ReceiveMaximum: 1})
-		filters := []string{strings.Repeat("x", 4040), "t"}
+		filters := []string{strings.Repeat("x", 4100)}
 		c.Subscribe(1, filters...)
 		publisher, _ := b.Connect(packet.Connect{ClientID: "p"})
 		for _, topic := range append(filters, filters...) {

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"errors"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
@@ -133,25 +134,25 @@ func (c *Client) RequestCheck() {
 }
 
 // BeginCheck is session.State.RequestCheck for a caller that makes the check itself, so that the request follows a session that migrates
-// meanwhile. It returns the number for CompleteCheck, and ErrMigrating if it is too late for that. Called without the lock.
+// meanwhile. It returns the number for CompleteCheck, and an error if it is too late for that. Called without the lock.
 func (c *Client) BeginCheck() (number uint64, err error) {
 	c.Lock()
 	defer c.Unlock()
-	if c.dead || c.migratingLocked() {
-		return 0, ErrMigrating
+	if err := c.leaving(); err != nil {
+		return 0, err
 	}
 	c.st.RequestCheck()
 	return c.st.RequestedCheck(), nil
 }
 
 // DeferCheck is RequestCheck, and returns once that is stored. If outdated is not nil, that connection is closed under the same
-// lock, so that it cannot make the check. The error is ErrMigrating if the session is leaving or has left this node, or that of the store.
+// lock, so that it cannot make the check. It fails if the session is leaving or has left this node, or if the store does.
 // Called without the lock.
 func (c *Client) DeferCheck(now time.Time, outdated *hook.Client) error {
 	stored := make(chan error, 1)
 	request := func() {
-		if c.dead || c.migratingLocked() {
-			stored <- ErrMigrating
+		if err := c.leaving(); err != nil {
+			stored <- err
 			return
 		}
 		c.RequestCheck()
@@ -175,15 +176,28 @@ func (c *Client) DeferCheck(now time.Time, outdated *hook.Client) error {
 }
 
 // CompleteCheck is session.State.CompleteCheck. by, unless it is nil, is the connection whose rights were checked, and the session must still
-// have it. CompleteCheck reports whether that connection may continue. Called without the lock.
-func (c *Client) CompleteCheck(by *hook.Client, number uint64) bool {
+// have it. Called without the lock.
+func (c *Client) CompleteCheck(by *hook.Client, number uint64) {
 	c.Lock()
 	defer c.Unlock()
-	if c.dead || by != nil && (c.conn == nil || c.info != by) {
-		return true
+	if c.dead || by != nil && (c.conn == nil || c.info != by) || !c.st.CompleteCheck(number) {
+		return
 	}
-	if c.st.CompleteCheck(number) {
-		c.StoreRecord()
+	c.StoreRecord()
+	if c.online && c.st.Restricted() { // the request may have made it so
+		c.conn.Recheck()
 	}
-	return c.st.RequestedCheck() == 0
+}
+
+var errLeft = errors.New("the session has just ended, or has moved to another node; try again")
+
+// leaving returns an error if a change of the session may not reach the node that has it next. Called with the lock held.
+func (c *Client) leaving() error {
+	switch {
+	case c.dead:
+		return errLeft
+	case c.migratingLocked():
+		return ErrMigrating
+	}
+	return nil
 }
