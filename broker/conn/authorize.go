@@ -514,7 +514,7 @@ func (s *Server) Unstorable(qos mqtt.QoS, remembers func() bool, m *mqtt.Message
 }
 
 // errRetained is why a message cannot be retained.
-var errRetained = errors.New("conn: no memory for the retained message: max_retained_memory is reached, this user or its tenant has exceeded its share of it or of all memory (see ledger show), or memory_limit is nearly reached")
+var errRetained = errors.New("conn: no memory for the retained message: max_retained_memory is reached, this user or its tenant has exceeded its share of it or of all memory (see ledger show) or the tenant's max_memory, or memory_limit is nearly reached")
 
 // retainedShareError is errRetained for a share of the disk, or of the cluster's records.
 type retainedShareError struct{ error }

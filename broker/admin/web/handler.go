@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -155,8 +156,12 @@ func (o Options) CommandRoute() Route {
 // responds to all other requests, including preflights. Pages of other origins may read responses
 // only if the module requires an API key. Otherwise any page in an operator's browser could read
 // them.
-func (o Options) guard(module string, mode Mode, h http.Handler) http.Handler {
+func (o Options) guard(module string, configured Mode, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mode, remedy := o.modeFor(configured, r), ""
+		if mode != configured {
+			remedy = ", because the broker has tenants; http_module." + module + "_http.auth.mode = noauth would show them to everybody"
+		}
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		if mode != NoAuth {
 			w.Header().Set("Access-Control-Allow-Origin", "*") // never with credentials
@@ -186,7 +191,7 @@ func (o Options) guard(module string, mode Mode, h http.Handler) http.Handler {
 				}
 			case o.allow(w, r):
 				w.Header().Set("WWW-Authenticate", `Basic realm="LuneMQ"`)
-				Answer(w, r, http.StatusUnauthorized, admin.Alert{"unauthorized: an API key with scope " + module + " is required"})
+				Answer(w, r, http.StatusUnauthorized, admin.Alert{"unauthorized: an API key with scope " + module + " is required" + remedy})
 			}
 			return
 		}
@@ -208,6 +213,20 @@ func (o Options) guard(module string, mode Mode, h http.Handler) http.Handler {
 		}
 		h.ServeHTTP(w, r)
 	})
+}
+
+// modeFor resolves UnlessTenants for a request.
+func (o Options) modeFor(mode Mode, r *http.Request) Mode {
+	if mode != UnlessTenants {
+		return mode
+	}
+	peer, err := netip.ParseAddrPort(r.RemoteAddr) // fails for a Unix socket
+	remote := err == nil && !peer.Addr().IsLoopback() || slices.ContainsFunc([]string{"Forwarded", "X-Forwarded-For", "X-Real-Ip"},
+		func(name string) bool { return r.Header.Get(name) != "" })
+	if remote && o.Registry.HasTenants != nil && o.Registry.HasTenants() {
+		return APIKey
+	}
+	return NoAuth
 }
 
 // isProbe reports whether a request is a health check of this node. These are cheap and have no rate

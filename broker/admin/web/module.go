@@ -14,6 +14,9 @@ type Mode string
 const (
 	NoAuth Mode = "noauth"
 	APIKey Mode = "apikey" // requires a key that has the module as scope
+	// UnlessTenants is NoAuth, but in a broker with tenants it is APIKey for requests from other machines or through a proxy. It has no name in
+	// the configuration: it is the default of the modules that show the whole broker.
+	UnlessTenants Mode = "unless-tenants"
 )
 
 // Modules has the modules that a listener serves, with their modes. Other modules get 404. The
@@ -22,7 +25,7 @@ type Modules map[string]Mode
 
 // DefaultModules returns the modules of a listener without http_modules.
 func DefaultModules() Modules {
-	return Modules{"metrics": NoAuth, "mgmt": APIKey, "status": NoAuth, "health": NoAuth, "api2": APIKey}
+	return Modules{"metrics": UnlessTenants, "mgmt": APIKey, "status": UnlessTenants, "health": NoAuth, "api2": APIKey}
 }
 
 // moduleNames maps the names in http_modules, without the prefix "vmq_", to modules.
@@ -60,8 +63,7 @@ func notServed(module string) http.Handler {
 	})
 }
 
-// DefaultMode returns the mode of a module without a configured mode: noauth for metrics, status
-// and health, otherwise apikey.
+// DefaultMode returns the mode of a module without a configured mode: that of DefaultModules, otherwise apikey.
 func DefaultMode(module string) Mode {
 	if m, ok := DefaultModules()[module]; ok {
 		return m

@@ -154,7 +154,7 @@ func v2(method, id, summary, field string, values []string, also object, paramet
 	maps.Copy(properties, also)
 	answer := object{"type": "object", "required": []string{field}, "properties": properties, "additionalProperties": false}
 	return object{method: object{"operationId": id, "summary": summary, "parameters": append(parameters, query("client_id", "client identifier", true), query("mountpoint", "its mountpoint", false)),
-		"responses": refused(object{"200": response("The result.", answer), "404": response("There is no such client.", answer)}, "400", "500")}}
+		"responses": refused(object{"200": response("The result.", answer), "404": object{"description": "The listener does not serve the module http_v2_api."}}, "400", "500")}}
 }
 
 // fixedPaths describes the paths that are not commands.

@@ -964,9 +964,9 @@ var floods = []resource{
 		return x.do("session/disconnect/batch", "count", "1", "--filter-client-ids", "^nobody$")
 	}},
 	{name: "receivers", exhaust: func(x *tenant) bool {
-		c, err := x.connect(packet.Connect{SessionExpiry: 3600})
-		x.check(err)
 		for i := range 70 {
+			c, err := x.connect(packet.Connect{SessionExpiry: 3600})
+			x.check(err)
 			var filters []string
 			for j := range 1000 {
 				filters = append(filters, fmt.Sprintf("$share/%d-%d/t", i, j))
@@ -1017,7 +1017,7 @@ var floods = []resource{
 	}},
 	{name: "share groups with a backlog", outside: true, exhaust: func(x *tenant) bool {
 		var filters []string
-		for i := range 2000 {
+		for i := range 1900 { // about as many as a tenant's session may have
 			filters = append(filters, fmt.Sprint("$share/g/", i))
 		}
 		c, err := x.connect(packet.Connect{SessionExpiry: 3600})
