@@ -6,11 +6,11 @@ import (
 	"regexp"
 )
 
-// anonymousKey is the context key that marks a request of Anonymous.
+// anonymousKey is the context key that marks a request of Anonymous. Its value says whether the request may be a tenant's, see UnlessTenants.
 type anonymousKey struct{}
 
-func asAnonymous(r *http.Request) *http.Request {
-	return r.WithContext(context.WithValue(r.Context(), anonymousKey{}, true))
+func asAnonymous(r *http.Request, maybeTenant bool) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), anonymousKey{}, maybeTenant))
 }
 
 // Anonymous reports whether a request has reached a listener's module that needs no API key. The response should not

@@ -367,3 +367,14 @@ func TestGuard_Tenants(t *testing.T) {
 		}
 	}
 }
+
+func TestHealth_Tenants(t *testing.T) {
+	for _, tenants := range []bool{false, true} {
+		o := fixture(t, new(int))
+		o.Registry.HasTenants = func() bool { return tenants }
+		w := do(o.guard("health", NoAuth, check(func() []string { return []string{"listener tcp.acme is stopped"} })), "GET", "/health")
+		if w.Code != 503 || strings.Contains(w.Body.String(), "acme") == tenants {
+			t.Errorf("tenants %t: %d %s", tenants, w.Code, w.Body)
+		}
+	}
+}

@@ -209,7 +209,7 @@ func (o Options) guard(module string, configured Mode, h http.Handler) http.Hand
 		if o.local {
 			protect(r)
 		} else {
-			r = asAnonymous(r)
+			r = asAnonymous(r, o.modeFor(UnlessTenants, r) == APIKey)
 		}
 		h.ServeHTTP(w, r)
 	})

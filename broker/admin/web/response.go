@@ -138,6 +138,9 @@ func check(checks ...func() []string) http.Handler {
 				reasons[i] = withoutPaths(text)
 			}
 		}
+		if len(reasons) > 0 && r.Context().Value(anonymousKey{}) == true { // they may name the listeners of tenants
+			reasons = []string{"the broker has tenants, so it shows the reasons only on its own machine"}
+		}
 		if len(reasons) > 0 {
 			WriteJSON(w, http.StatusServiceUnavailable, map[string]any{"status": "DOWN", "reasons": reasons})
 			return

@@ -89,6 +89,8 @@ networkPolicy:
 serviceMonitor:
   enabled: false
   interval: 30s
+  # A Secret whose entry "key" is an API key with the scope metrics. A broker with tenants needs it.
+  apiKeySecret: ""
   # Labels by which Prometheus finds it.
   labels: {}
 

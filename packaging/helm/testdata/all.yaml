@@ -21,7 +21,7 @@ spread: DoNotSchedule
 networkPolicy:
   clients: [{ipBlock: {cidr: 10.0.0.0/8}}]
   monitoring: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
-serviceMonitor: {enabled: true, interval: 15s, labels: {release: prometheus}}
+serviceMonitor: {enabled: true, interval: 15s, apiKeySecret: metrics, labels: {release: prometheus}}
 podAnnotations: {example.org/a: b}
 podLabels: {example.org/c: d}
 nodeSelector: {kubernetes.io/os: linux}

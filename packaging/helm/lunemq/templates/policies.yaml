@@ -60,4 +60,9 @@ spec:
     - port: http
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
+      {{- with .Values.serviceMonitor.apiKeySecret }}
+      basicAuth: # the broker ignores the password
+        username: {name: {{ . | quote }}, key: key}
+        password: {name: {{ . | quote }}, key: key}
+      {{- end }}
 {{- end }}
