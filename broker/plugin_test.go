@@ -122,7 +122,7 @@ func TestTakeover_Order(t *testing.T) {
 	b.Balanced()
 }
 
-// TestReauthorize removes subscriptions that are refused now, and leaves them if the plugin fails.
+// TestReauthorize removes subscriptions that are refused now, and leaves them if the plugin fails. Their messages then wait until it answers.
 func TestReauthorize(t *testing.T) {
 	b, s := startSlow(t)
 	c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true})
@@ -141,14 +141,17 @@ func TestReauthorize(t *testing.T) {
 		t.Errorf("got %q", got.Topic)
 	}
 	c.Quiet()
-	s.fails.Store(true) // and cannot tell: the subscription is there to be asked about again
-	for range 3 {
-		s.api.Reauthorize("user", key)
-		<-s.requested
-	}
-	s.api.Publish(time.Now(), &mqtt.Message{Topic: "b", QoS: 1})
-	if got := c.Take(); got.Topic != "b" {
-		t.Errorf("got %q", got.Topic)
+	s.fails.Store(true)
+	s.api.Reauthorize("user", key)
+	<-s.requested
+	brokertest.Eventually(t, func() bool { // until the connection asks before it sends a message
+		s.api.Publish(time.Now(), &mqtt.Message{Topic: "b"})
+		return len(s.requested) > 0
+	})
+	s.api.Publish(time.Now(), &mqtt.Message{Topic: "b", Payload: []byte("held"), QoS: 1})
+	s.fails.Store(false)
+	for held := false; !held; {
+		held = string(c.Take().Payload) == "held"
 	}
 	if !s.api.Disconnect(key, true) || s.api.Disconnect(key, true) {
 		t.Error("Disconnect does not say whether there was a client")
