@@ -1,7 +1,10 @@
 package core
 
 // TenantUsage is what a mountpoint holds on a machine.
-type TenantUsage struct{ Connections, Sessions, QueuedBytes, RetainedMessages, RetainedBytes int64 }
+type TenantUsage struct {
+	Connections, Sessions, QueuedBytes, RetainedMessages, RetainedBytes int64
+	MemoryBytes                                                         int64 // in ledger.Ledger.TenantMemory
+}
 
 // TenantUsage returns the usage of a mountpoint other than the default one, including that on nodes that have failed
 // over to this machine.
@@ -13,6 +16,7 @@ func (b *Broker) TenantUsage(mountpoint string) TenantUsage {
 		u.Connections += node.Server.Connections(mountpoint)
 		u.Sessions += sessions
 		u.QueuedBytes += queued
+		u.MemoryBytes += node.Ledger.TenantMemory().UsedIn(mountpoint)
 	}
 	return u
 }

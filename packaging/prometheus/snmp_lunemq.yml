@@ -2305,6 +2305,10 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.11
         type: counter
         help: "Messages that were not retained because of the tenant's max_retained_bytes. The sum of all rows."
+      - name: lmqTenantMemoryBytesTotal
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.12
+        type: gauge
+        help: "Memory of a tenant that counts towards its max_memory. The sum of all rows."
       - name: lmqTenantConnections
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.2
         type: gauge
@@ -2371,6 +2375,12 @@ modules:
         help: "Messages that were not retained because of the tenant's max_retained_bytes."
         indexes:
           - {labelname: lmqTenantMountpoint, type: DisplayString}
+      - name: lmqTenantMemoryBytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.13
+        type: gauge
+        help: "Memory of a tenant that counts towards its max_memory."
+        indexes:
+          - {labelname: lmqTenantMountpoint, type: DisplayString}
       - name: lmqTenantMountpointName
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.100.1.101
         type: DisplayString
@@ -2385,6 +2395,10 @@ modules:
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.205
         type: gauge
         help: "Memory of the retained messages of a tenant. The sum of all rows. In megabytes of 1048576 bytes."
+      - name: lmqTenantMemoryMegabytes
+        oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.22.212
+        type: gauge
+        help: "Memory of a tenant that counts towards its max_memory. The sum of all rows. In megabytes of 1048576 bytes."
       - name: lmqUsersStored
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.23.1
         type: gauge

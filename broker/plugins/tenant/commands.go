@@ -12,7 +12,7 @@ import (
 )
 
 var usageColumns = []string{"mountpoint", "connections", "sessions", "queued_bytes", "retained_messages", "retained_bytes",
-	"messages_received", "deliveries", "connections_refused", "throttled", "messages_dropped", "retain_refused"}
+	"messages_received", "deliveries", "connections_refused", "throttled", "messages_dropped", "retain_refused", "memory_bytes"}
 
 // Commands implements broker.CommandProvider.
 func (*plugin) Commands(host *broker.Host) []admin.Command {
@@ -183,7 +183,7 @@ func (cmds commands) usage(_ context.Context, c *admin.Call) (admin.Result, erro
 	t := admin.Table{Columns: usageColumns}
 	for _, r := range usage(cmds.host, only) {
 		t.Rows = append(t.Rows, []any{r.Mountpoint, r.Connections, r.Sessions, r.QueuedBytes, r.RetainedMessages, r.RetainedBytes,
-			r.Received, r.Deliveries, r.ConnectionsRefused, r.Throttled, r.Dropped, r.RetainRefused})
+			r.Received, r.Deliveries, r.ConnectionsRefused, r.Throttled, r.Dropped, r.RetainRefused, r.MemoryBytes})
 	}
 	return t, nil
 }

@@ -13,8 +13,8 @@ import (
 type Row struct {
 	Mountpoint string
 
-	Connections, Sessions, QueuedBytes, RetainedMessages, RetainedBytes         int64
-	Received, Deliveries, ConnectionsRefused, Throttled, Dropped, RetainRefused int64
+	Connections, Sessions, QueuedBytes, RetainedMessages, RetainedBytes, MemoryBytes int64
+	Received, Deliveries, ConnectionsRefused, Throttled, Dropped, RetainRefused      int64
 }
 
 // usage returns the rows of one tenant, or of all if only is "".
@@ -27,7 +27,7 @@ func usage(host *broker.Host, only string) (rows []Row) {
 		a := all[mountpoint]
 		u := host.TenantUsage(mountpoint)
 		rows = append(rows, Row{Mountpoint: mountpoint, Connections: u.Connections, Sessions: u.Sessions,
-			QueuedBytes: u.QueuedBytes, RetainedMessages: u.RetainedMessages, RetainedBytes: u.RetainedBytes,
+			QueuedBytes: u.QueuedBytes, RetainedMessages: u.RetainedMessages, RetainedBytes: u.RetainedBytes, MemoryBytes: u.MemoryBytes,
 			Received: a.Received.Load(), Deliveries: a.Deliveries.Load(), ConnectionsRefused: a.ConnectionsRefused.Load(),
 			Throttled: a.Throttled.Load(), Dropped: a.Dropped.Load(), RetainRefused: a.RetainRefused.Load()})
 	}
@@ -53,6 +53,7 @@ func (p *plugin) Metrics() []metric.Definition {
 		{Name: "tenant_throttled", Field: "Throttled", Unit: "messages", Help: "Messages after which a publisher had to wait because of the tenant's max_message_rate, or because the tenant congests the node."},
 		{Name: "tenant_messages_dropped", Field: "Dropped", Unit: "messages", Help: "Messages for clients of a tenant that were dropped, for any reason."},
 		{Name: "tenant_retain_refused", Field: "RetainRefused", Unit: "messages", Help: "Messages that were not retained because of the tenant's max_retained_bytes."},
+		{Name: "tenant_memory_bytes", Field: "MemoryBytes", Kind: gauge, Unit: "bytes", Help: "Memory of a tenant that counts towards its max_memory."},
 	}
 	for i := range list {
 		d := &list[i]

@@ -294,6 +294,12 @@ func TestMaxMemory(t *testing.T) {
 		if err := pool.Check(who, 190<<20); err != nil {
 			t.Errorf("during a failover: %v", err)
 		}
+		pool.Charge(mqtt.Identity{Mountpoint: "other"}.Principal(), 1000)
+		pool.Charge(who, 12345)
+		expectMetric(t, b, "tenant_memory_bytes", 12345)
+		says(t, b, "tenant usage", "| 12345 |")
+		pool.Charge(mqtt.Identity{Mountpoint: "other"}.Principal(), -1000)
+		pool.Charge(who, -12345)
 	})
 }
 

@@ -146,7 +146,7 @@ func (x *agreeing) tenants() {
 	from.Send(slices.Repeat([]packet.Packet{&packet.Publish{Topic: "open/nobody"}}, 40)...)
 	x.admin(x.t, "tenant", "set", "mountpoint=acme", "max_connections=1")
 	x.refused("tcp.acme", packet.Connect{}, mqtt.QuotaExceeded)
-	for _, name := range []string{"gauge.tenant_queued_bytes", "gauge.tenant_retained_bytes", "counter.tenant_throttled"} {
+	for _, name := range []string{"gauge.tenant_queued_bytes", "gauge.tenant_retained_bytes", "gauge.tenant_memory_bytes", "counter.tenant_throttled"} {
 		x.expect(name + "{mountpoint=acme}")
 	}
 }
