@@ -341,16 +341,16 @@ func TestLimit_ByTenantAndKey(t *testing.T) {
 // TestGuard_Tenants: by default, a tenant cannot see the others in the metrics or on the status page.
 func TestGuard_Tenants(t *testing.T) {
 	for _, x := range []struct {
-		tenants      bool
-		mode         Mode
-		from, header string
-		want         int
+		tenants bool
+		mode    Mode
+		from    string
+		want    int
 	}{
-		{false, UnlessTenants, "192.0.2.1:1", "", 200},
-		{true, UnlessTenants, "192.0.2.1:1", "", 401},
-		{true, UnlessTenants, "[::1]:1", "", 200},
-		{true, UnlessTenants, "127.0.0.1:1", "X-Forwarded-For", 401},
-		{true, NoAuth, "192.0.2.1:1", "", 200},
+		{false, UnlessTenants, "192.0.2.1:1", 200},
+		{true, UnlessTenants, "192.0.2.1:1", 401},
+		{true, UnlessTenants, "127.0.0.1:1", 401}, // a proxy, or a tunnel
+		{true, UnlessTenants, "@", 401},           // the same on a Unix socket
+		{true, NoAuth, "192.0.2.1:1", 200},
 	} {
 		for module, path := range map[string]string{"metrics": "/metrics", "status": "/status.json"} {
 			o := fixture(t, new(int))
@@ -360,7 +360,6 @@ func TestGuard_Tenants(t *testing.T) {
 			o.Registry.HasTenants = func() bool { return x.tenants }
 			r, w := httptest.NewRequest("GET", path, nil), httptest.NewRecorder()
 			r.RemoteAddr = x.from
-			r.Header.Set(x.header, "192.0.2.1")
 			if New(o).ServeHTTP(w, r); w.Code != x.want {
 				t.Errorf("%s, %+v: %d %s", path, x, w.Code, w.Body)
 			}

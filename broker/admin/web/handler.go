@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -158,7 +157,7 @@ func (o Options) CommandRoute() Route {
 // them.
 func (o Options) guard(module string, configured Mode, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		mode, remedy := o.modeFor(configured, r), ""
+		mode, remedy := o.resolve(configured), ""
 		if mode != configured {
 			remedy = ", because the broker has tenants; http_module." + module + "_http.auth.mode = noauth would show them to everybody"
 		}
@@ -209,21 +208,18 @@ func (o Options) guard(module string, configured Mode, h http.Handler) http.Hand
 		if o.local {
 			protect(r)
 		} else {
-			r = asAnonymous(r, o.modeFor(UnlessTenants, r) == APIKey)
+			r = asAnonymous(r, o.resolve(UnlessTenants) == APIKey)
 		}
 		h.ServeHTTP(w, r)
 	})
 }
 
-// modeFor resolves UnlessTenants for a request.
-func (o Options) modeFor(mode Mode, r *http.Request) Mode {
-	if mode != UnlessTenants {
+// resolve replaces UnlessTenants by the mode that applies now.
+func (o Options) resolve(mode Mode) Mode {
+	switch {
+	case mode != UnlessTenants:
 		return mode
-	}
-	peer, err := netip.ParseAddrPort(r.RemoteAddr) // fails for a Unix socket
-	remote := err == nil && !peer.Addr().IsLoopback() || slices.ContainsFunc([]string{"Forwarded", "X-Forwarded-For", "X-Real-Ip"},
-		func(name string) bool { return r.Header.Get(name) != "" })
-	if remote && o.Registry.HasTenants != nil && o.Registry.HasTenants() {
+	case o.Registry.HasTenants != nil && o.Registry.HasTenants():
 		return APIKey
 	}
 	return NoAuth

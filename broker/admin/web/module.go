@@ -14,8 +14,8 @@ type Mode string
 const (
 	NoAuth Mode = "noauth"
 	APIKey Mode = "apikey" // requires a key that has the module as scope
-	// UnlessTenants is NoAuth, but in a broker with tenants it is APIKey for requests from other machines or through a proxy. It has no name in
-	// the configuration: it is the default of the modules that show the whole broker.
+	// UnlessTenants is NoAuth, but APIKey in a broker with tenants. That includes requests from this machine, which a proxy may have relayed.
+	// It has no name in the configuration: it is the default of the modules that show the whole broker.
 	UnlessTenants Mode = "unless-tenants"
 )
 

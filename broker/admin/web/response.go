@@ -139,7 +139,7 @@ func check(checks ...func() []string) http.Handler {
 			}
 		}
 		if len(reasons) > 0 && r.Context().Value(anonymousKey{}) == true { // they may name the listeners of tenants
-			reasons = []string{"the broker has tenants, so it shows the reasons only on its own machine"}
+			reasons = []string{"the broker has tenants, so only the command lunemq health shows the reasons"}
 		}
 		if len(reasons) > 0 {
 			WriteJSON(w, http.StatusServiceUnavailable, map[string]any{"status": "DOWN", "reasons": reasons})

@@ -22,7 +22,7 @@ import (
 func TestTenantKey(t *testing.T) {
 	r := e2etest.ServeWithACL(t, "topic #\n", "listener.tcp.acme=127.0.0.1:0", "listener.tcp.acme.mountpoint=acme",
 		"listener.tcp.rival=127.0.0.1:0", "listener.tcp.rival.mountpoint=rival", "http_modules=[vmq_metrics_http,vmq_http_mgmt_api,vmq_status_http,vmq_http_v2_api,vmq_http_pub]",
-		"http_module.vmq_metrics_http.auth.mode=apikey", "http_module.vmq_status_http.auth.mode=apikey", "admin.rate_limit=0")
+		"listener.http.monitoring=127.0.0.1:0", "listener.http.monitoring.http_module.metrics_http.auth.mode=noauth", "admin.rate_limit=0")
 	clients := map[string]*brokertest.Client{}
 	for listener, name := range map[string]string{"acme": "own", "rival": "foreign", "default": "foreign"} {
 		c, _ := brokertest.Connect(t, r.Ready["tcp."+listener], packet.Connect{Version: mqtt.V5, ClientID: name, CleanStart: true})
@@ -77,6 +77,11 @@ func TestTenantKey(t *testing.T) {
 		return body != ""
 	})
 	f("/metrics", http.StatusOK, `tenant_connections{mountpoint="acme"`)
+	for listener, want := range map[string]int{"http.default": http.StatusUnauthorized, "http.monitoring": http.StatusOK} {
+		if _, resp := r.Metrics(listener); resp.StatusCode != want {
+			t.Errorf("/metrics of %s without a key: %s", listener, resp.Status)
+		}
+	}
 	f("/restmqtt/api/v1/publish?topic=in&client_id=web&payload=hi", http.StatusOK, `"copies":1`)
 	if got := clients["acme"].Take(); string(got.Payload) != "hi" {
 		t.Errorf("got %+v", got)
