@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -64,9 +65,11 @@ func TestReauthorize_SubscriptionInProgress(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b, p := startSlowAuthorizer(t)
 				c, _ := b.Connect(packet.Connect{ClientID: "c"})
-				go subscribe(b, c)
+				var subscribing sync.WaitGroup
+				subscribing.Go(func() { subscribe(b, c) })
 				p.revoke(t, b, "Unchanged")
 				timetest.Sleep(time.Second + time.Millisecond)
+				subscribing.Wait()
 				publisher, _ := b.Connect(packet.Connect{ClientID: "p"})
 				publisher.Publish(packet.Publish{Topic: "t", QoS: 1})
 				timetest.Sleep(2 * time.Second)
