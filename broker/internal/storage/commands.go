@@ -67,13 +67,13 @@ func (a *Admin) Commands() []admin.Command {
 		},
 		{
 			Path: "store compact", Changes: true,
-			Doc: "Free the disk space of deleted data\n\nThe store compacts itself over time. This command compacts it now, which takes minutes per\n10 GB and keeps the disk busy. Compaction continues if you interrupt lunemq-admin. It works in\nsteps, and stops if less than 128 MB are free.",
+			Doc: "Free the disk space of deleted data\n\nThe store compacts itself over time, and more often as the disk fills. This command compacts it\nnow, which takes minutes per 10 GB and keeps the disk busy. Compaction continues if you interrupt\nlunemq-admin. It works in steps, and stops if less than 128 MB are free.",
 			Run: with(func(ctx context.Context, d *pebblestore.Store, c *admin.Call) (admin.Result, error) {
 				defer c.ReportEvery(time.Second, func() string {
 					x, _ := d.Stats() // Compact reports a store that has failed
 					return fmt.Sprintf("%d MB on disk", x.DiskBytes>>20)
 				})()
-				return admin.Done, d.CompactWhile(context.WithoutCancel(ctx), a.roomToCompact)
+				return admin.Done, d.CompactWhile(context.WithoutCancel(ctx), func() error { return roomToCompact(a.Pressure) })
 			}),
 		},
 		{
@@ -183,19 +183,6 @@ func (a *Admin) hasRoom(bytes int64) error {
 	if room := a.Pressure.SpareDisk(); bytes > max(room, a.Pressure.MinDisk()/smallBackup) {
 		return fmt.Errorf("the backup needs %d MB more, and the disk of data_dir can spare %d MB: write it to another file system, "+
 			"or limit the tenants with max_queued_bytes", bytes>>20, max(0, room)>>20)
-	}
-	return nil
-}
-
-// roomToCompact returns an error if another step of store compact could fill the disk. It may use the space below min_free_disk, because it is
-// the remedy for a lack of that.
-func (a *Admin) roomToCompact() error {
-	if a.Pressure == nil {
-		return nil
-	}
-	a.Pressure.SpareDisk() // takes a sample
-	if free := a.Pressure.FreeDisk(); a.Pressure.DiskSize() > 0 && free < 4*pebblestore.CompactionStep {
-		return fmt.Errorf("compaction has stopped, because only %d MB are free: delete other files or enlarge the disk, and run the command again", free>>20)
 	}
 	return nil
 }

@@ -2,12 +2,20 @@ package storage
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/telemetry/alarm"
+)
+
+// Between two compactions, a store may grow by this part of the space that is left above min_free_disk, and by at least minGrowth bytes. The
+// ledger does not know of replaced data, so this is what bounds it.
+const (
+	growthDivisor = 4
+	minGrowth     = 16 << 20
 )
 
 // Options returns the sizes of a store on this machine.
@@ -19,6 +27,13 @@ func Options(watch *pressure.Watch, alarms *alarm.List) pebblestore.Options {
 			alarms.Clear(alarm.StoreFailing, "")
 		}
 	}}
+	o.MayCompact = func() error { return roomToCompact(watch) }
+	o.CompactAfter = func() int64 {
+		if watch.DiskSize() == 0 {
+			return 0
+		}
+		return max(minGrowth, (watch.FreeDisk()-watch.MinDisk())/growthDivisor)
+	}
 	if _, limit := watch.Memory(); limit > 0 {
 		o.CacheBytes = min(pebblestore.DefaultCache, limit/16)
 		o.MaxWaiting = int(min(pebblestore.DefaultWaiting, max(1<<20, limit/16)))
@@ -29,6 +44,19 @@ func Options(watch *pressure.Watch, alarms *alarm.List) pebblestore.Options {
 		o.MaxOpenFiles = min(1000, max(32, reserve-64))
 	}
 	return o
+}
+
+// roomToCompact returns an error if another step of a compaction could fill the disk. It may use the space below min_free_disk, because it is
+// the remedy for a lack of that.
+func roomToCompact(watch *pressure.Watch) error {
+	if watch == nil {
+		return nil
+	}
+	watch.SpareDisk() // takes a sample
+	if free := watch.FreeDisk(); watch.DiskSize() > 0 && free < 4*pebblestore.CompactionStep {
+		return fmt.Errorf("compaction has stopped, because only %d MB are free: delete other files or enlarge the disk, and run the command again", free>>20)
+	}
+	return nil
 }
 
 // failable is a store that reports its failure.

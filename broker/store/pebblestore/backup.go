@@ -1,12 +1,9 @@
 package pebblestore
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -69,57 +66,6 @@ func (s *Store) Sync() error {
 	return s.barrier()
 }
 
-// Compact compacts the whole store, which frees the space of deleted data. It may take minutes and slow down
-// the disk. It stops early if ctx is canceled or the store is closed.
-func (s *files) Compact(ctx context.Context) error {
-	return s.CompactWhile(ctx, func() error { return nil })
-}
-
-// CompactionStep is about the bytes of tables that CompactWhile rewrites at a time, not counting those that overlap them. They are on
-// the disk twice meanwhile.
-const CompactionStep = 32 << 20
-
-// CompactWhile is Compact in steps, before each of which it calls proceed. It returns the first error of that.
-func (s *files) CompactWhile(ctx context.Context, proceed func() error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		select {
-		case <-s.closed:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	return s.withDB(func() error {
-		bounds, err := s.compactionBounds()
-		for i := 1; err == nil && i < len(bounds); i++ {
-			err = cmp.Or(ctx.Err(), proceed())
-			if err == nil {
-				err = s.db.Compact(ctx, bounds[i-1], bounds[i], false)
-			}
-		}
-		return err
-	})
-}
-
-// compactionBounds returns ascending keys that divide all tables into parts of about CompactionStep.
-func (s *files) compactionBounds() ([][]byte, error) {
-	levels, err := s.db.SSTables()
-	if err != nil {
-		return nil, err
-	}
-	tables := slices.Concat(levels...)
-	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
-	bounds, last, size := [][]byte{{0}}, []byte{0xff}, uint64(0)
-	for _, t := range tables {
-		size += t.Size
-		if key := t.Largest.UserKey; size >= CompactionStep && bytes.Compare(key, bounds[len(bounds)-1]) > 0 && bytes.Compare(key, last) < 0 {
-			bounds, size = append(bounds, bytes.Clone(key)), 0
-		}
-	}
-	return append(bounds, last), nil
-}
-
 // Stats has statistics of a store.
 type Stats struct {
 	DiskBytes     int64 // all its files
@@ -132,8 +78,9 @@ type Stats struct {
 }
 
 // Stats returns the current statistics.
-func (s *files) Stats() (x Stats, err error) {
-	err = s.withDB(func() error {
+func (s *Store) Stats() (Stats, error) {
+	var x Stats
+	err := s.untilFailure(func() error {
 		m := s.db.Metrics()
 		x = Stats{DiskBytes: int64(m.DiskSpaceUsage()), LogBytes: int64(m.WAL.Size), CacheBytes: m.BlockCache.Size,
 			MemTableBytes: int64(m.MemTable.Size), Compactions: m.Compact.Count,
@@ -143,7 +90,10 @@ func (s *files) Stats() (x Stats, err error) {
 		}
 		return nil
 	})
-	return x, err
+	if err != nil {
+		return Stats{}, err
+	}
+	return x, nil
 }
 
 // Content holds the number of stored records of each kind.

@@ -2,8 +2,6 @@ package pebblestore
 
 import (
 	"context"
-	"crypto/rand"
-	"errors"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -101,30 +99,5 @@ func TestBackup_Failure(t *testing.T) {
 			}
 			do(t, s, add(key(0), 2, message(2)))
 		}
-	}
-}
-
-// TestCompactWhile: a large store is rewritten in steps, which the caller can stop.
-func TestCompactWhile(t *testing.T) {
-	s := open(t, "store", Options{FS: vfs.NewMem()})
-	do(t, s, put(key(0)))
-	for n := range uint64(3 * CompactionStep >> 20) {
-		m := message(1 << 20)
-		_, _ = rand.Read(m.Payload)
-		do(t, s, add(key(0), n+1, m))
-	}
-	if err := s.db.Flush(); err != nil {
-		t.Fatal(err)
-	}
-	steps, full := 0, errors.New("full")
-	err := s.CompactWhile(t.Context(), func() error {
-		steps++
-		if steps == 2 {
-			return full
-		}
-		return nil
-	})
-	if !errors.Is(err, full) {
-		t.Errorf("got %v after %d steps", err, steps)
 	}
 }

@@ -184,6 +184,7 @@ func (s *Store) apply(l *commitQueue, g *group) (err error) {
 	if err := s.plan.end(); err != nil {
 		return err
 	}
+	s.compactIfGrown(s.plan.b.Len())
 	if err := s.stamp(); err != nil {
 		return err
 	}

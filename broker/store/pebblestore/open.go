@@ -147,7 +147,7 @@ func (s *Store) load() error {
 	if err != nil {
 		return err
 	}
-	s.plan = newPlan(s.db, s.sessionCache, &s.trimEnds)
+	s.plan, s.growth.base = newPlan(s.db, s.sessionCache, &s.trimEnds), s.tableBytes()
 	if err := s.plan.ids.read(s.db); err != nil {
 		return err
 	}

@@ -32,6 +32,7 @@ type Store struct {
 	busy atomic.Bool // more than MaxWaiting bytes are queued
 
 	trimEnds trimEnds // for tableEnd
+	growth   growth
 
 	// Batches that are not committed yet. Guarded by files.mu.
 	waiting *commitQueue

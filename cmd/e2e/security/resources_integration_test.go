@@ -465,6 +465,29 @@ var diskResources = []resource{
 	{name: "spools and queues", exhaust: func(x *tenant) bool {
 		return x.flood("stream/", false) && x.flood("jobs/", false) && x.fillDisk(func(c peer) { _ = c.Close() })
 	}, set: []string{"stream.acme.max_bytes=9GB"}},
+	{name: "retained messages that shrink", exhaust: func(x *tenant) bool {
+		c, written := x.client(), 0
+		retain := func(i, size int) error { return c.publish(fmt.Sprintf("r/%06d", i), noise[:size], true) }
+		x.check(c.publish("z", noise[:largePayload], true))
+		for first := 0; written*largePayload < diskRoom/2; first = written {
+			for retain(written, largePayload) == nil {
+				written++
+			}
+			if written == first {
+				return false
+			}
+			for range 24 << 20 / largePayload { // moves the others to the last level of the store
+				x.check(c.publish("z", noise[:largePayload], true))
+			}
+			for i := first; i < written; i++ {
+				x.check(retain(i, 1))
+			}
+		}
+		if used := diskUsed(x.broker.Dir); used > diskRoom/3 {
+			x.t.Errorf("%d small messages take %d MB", written, used>>20)
+		}
+		return true
+	}},
 }
 
 // manyKafkaSources is a row in which each source gets records that take 32 MB when they are decoded.

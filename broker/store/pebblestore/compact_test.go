@@ -1,0 +1,127 @@
+package pebblestore
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/lunemq/lunemq/broker/store"
+)
+
+// TestCompactWhile: a large store is rewritten in steps, which the caller can stop.
+func TestCompactWhile(t *testing.T) {
+	s := open(t, "store", Options{FS: vfs.NewMem()})
+	do(t, s, put(key(0)))
+	for n := range uint64(3 * CompactionStep >> 20) {
+		m := message(1 << 20)
+		_, _ = rand.Read(m.Payload)
+		do(t, s, add(key(0), n+1, m))
+	}
+	if err := s.db.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	steps, full := 0, errors.New("full")
+	err := s.CompactWhile(t.Context(), func() error {
+		steps++
+		if steps == 2 {
+			return full
+		}
+		return nil
+	})
+	if !errors.Is(err, full) {
+		t.Errorf("got %v after %d steps", err, steps)
+	}
+}
+
+// TestCompactAfter: retained messages that were replaced by small ones leave the disk when the store has grown enough, and not before.
+func TestCompactAfter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var limit, steps atomic.Int64
+		s := open(t, "store", Options{FS: vfs.NewMem(), CompactAfter: limit.Load, MayCompact: func() error {
+			steps.Add(1)
+			return nil
+		}})
+		retain := func(prefix string, n, size int) {
+			for i := range n {
+				m := message(size)
+				m.Topic = fmt.Sprint(prefix, i)
+				_, _ = rand.Read(m.Payload)
+				do(t, s, store.Op{Kind: store.PutRetained, Message: m})
+			}
+		}
+		waste := func(prefix string, megabytes int) {
+			retain(prefix, 4*megabytes, 1<<18)
+			if err := s.Compact(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			retain(prefix, 4*megabytes, 1)
+		}
+		expect := func(when string, megabytes int64, compacts bool) {
+			t.Helper()
+			time.Sleep(clockEvery + time.Second)
+			if got, compacted := s.tableBytes()>>20, steps.Swap(0) > 0; got != megabytes || compacted != compacts {
+				t.Errorf("%s: %d MB, compacted %t", when, got, compacted)
+			}
+		}
+		limit.Store(9 << 20)
+		retain("kept/", 16, 1<<18)
+		waste("a/", 4)
+		expect("plenty of space", 8, false)
+		limit.Store(2 << 20)
+		expect("short of space", 4, true)
+		expect("no growth", 4, false)
+
+		limit.Store(9 << 20)
+		waste("kept/", 4)
+		if err := s.Compact(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		expect("shrunk", 0, false)
+		waste("b/", 3)
+		limit.Store(2 << 20)
+		expect("growth below the earlier size", 0, true)
+	})
+}
+
+// TestCompactAfter_Failure: a database that has lost its manifest keeps a lock for ever. Close must not wait for those that need it.
+func TestCompactAfter_Failure(t *testing.T) {
+	var broken atomic.Bool
+	var limit atomic.Int64
+	writing, fail := make(chan struct{}), make(chan struct{})
+	fs := injected(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind != errorfs.OpFileWrite || !strings.Contains(op.Path, "MANIFEST") || !broken.Swap(false) {
+			return nil
+		}
+		close(writing)
+		<-fail
+		return errorfs.ErrInjected
+	}))
+	s := open(t, "store", Options{FS: fs, CompactAfter: limit.Load, MayCompact: func() error { return nil }})
+	do(t, s, put(key(0)))
+	broken.Store(true)
+	if _, err := s.db.AsyncFlush(); err != nil {
+		t.Fatal(err)
+	}
+	<-writing
+	limit.Store(1)
+	do(t, s, add(key(0), 1, message(1)))
+	for reading := false; !reading; runtime.Gosched() {
+		s.mu.Lock()
+		reading = s.readers > 0
+		s.mu.Unlock()
+	}
+	close(fail)
+	<-s.Failing()
+	if _, err := s.Stats(); err == nil || s.Close() == nil {
+		t.Error("the failure is not reported")
+	}
+}
