@@ -175,6 +175,7 @@ func (s *Store) apply(l *commitQueue, g *group) (err error) {
 	if err := s.plan.begin(); err != nil {
 		return err
 	}
+	reclaimed := s.plan.b.Len()
 	for i := range l.batches {
 		ops := l.ops[l.batches[i].from:l.batches[i].to]
 		if err := s.plan.batch(ops); err != nil {
@@ -184,7 +185,11 @@ func (s *Store) apply(l *commitQueue, g *group) (err error) {
 	if err := s.plan.end(); err != nil {
 		return err
 	}
-	s.compactIfGrown(s.plan.b.Len())
+	if s.options.MaxGrowth != nil {
+		written, limit := int64(s.plan.b.Len()-reclaimed), s.options.MaxGrowth()
+		s.plan.debt.wrote(written, limit/2)
+		s.compactIfGrown(written, limit)
+	}
 	if err := s.stamp(); err != nil {
 		return err
 	}

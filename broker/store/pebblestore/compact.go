@@ -78,20 +78,17 @@ type growth struct {
 	base    int64       // least size of the tables since Open, or since the last such compaction
 }
 
-// growthChecks is how often the size is checked while Options.CompactAfter bytes are written. It is also checked for each time stamp
+// growthChecks is how often the size is checked while Options.MaxGrowth bytes are written. It is also checked for each time stamp
 // of the clock.
 const growthChecks = 8
 
-// compactIfGrown starts a compaction in the background if Options.CompactAfter asks for one. Called by the committer for each group.
+// compactIfGrown starts a compaction in the background if the store has grown by limit, see Options.MaxGrowth. Called by the committer for each group.
 //
 // Pebble decides by the sizes of its levels, and by an estimate of what deletions free. So a large value that was replaced by a small
 // one, or deleted among many small ones, can stay for ever.
-func (s *Store) compactIfGrown(written int) {
-	if s.options.CompactAfter == nil {
-		return
-	}
-	g, limit := &s.growth, s.options.CompactAfter()
-	g.written += int64(written)
+func (s *Store) compactIfGrown(written, limit int64) {
+	g := &s.growth
+	g.written += written
 	if limit == 0 || g.written < limit/growthChecks && !s.due() || !g.busy.CompareAndSwap(false, true) {
 		return
 	}

@@ -42,11 +42,11 @@ func TestCompactWhile(t *testing.T) {
 	}
 }
 
-// TestCompactAfter: retained messages that were replaced by small ones leave the disk when the store has grown enough, and not before.
-func TestCompactAfter(t *testing.T) {
+// TestMaxGrowth: retained messages that were replaced by small ones leave the disk when the store has grown enough, and not before.
+func TestMaxGrowth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var limit, steps atomic.Int64
-		s := open(t, "store", Options{FS: vfs.NewMem(), CompactAfter: limit.Load, MayCompact: func() error {
+		s := open(t, "store", Options{FS: vfs.NewMem(), MaxGrowth: limit.Load, MayCompact: func() error {
 			steps.Add(1)
 			return nil
 		}})
@@ -92,8 +92,8 @@ func TestCompactAfter(t *testing.T) {
 	})
 }
 
-// TestCompactAfter_Failure: a database that has lost its manifest keeps a lock for ever. Close must not wait for those that need it.
-func TestCompactAfter_Failure(t *testing.T) {
+// TestMaxGrowth_Failure: a database that has lost its manifest keeps a lock for ever. Close must not wait for those that need it.
+func TestMaxGrowth_Failure(t *testing.T) {
 	var broken atomic.Bool
 	var limit atomic.Int64
 	writing, fail := make(chan struct{}), make(chan struct{})
@@ -105,7 +105,7 @@ func TestCompactAfter_Failure(t *testing.T) {
 		<-fail
 		return errorfs.ErrInjected
 	}))
-	s := open(t, "store", Options{FS: fs, CompactAfter: limit.Load, MayCompact: func() error { return nil }})
+	s := open(t, "store", Options{FS: fs, MaxGrowth: limit.Load, MayCompact: func() error { return nil }})
 	do(t, s, put(key(0)))
 	broken.Store(true)
 	if _, err := s.db.AsyncFlush(); err != nil {
@@ -123,5 +123,40 @@ func TestCompactAfter_Failure(t *testing.T) {
 	<-s.Failing()
 	if _, err := s.Stats(); err == nil || s.Close() == nil {
 		t.Error("the failure is not reported")
+	}
+}
+
+// TestMaxGrowth_DeletedSessions: a writer cannot delete sessions faster than their messages are freed, even if it has a batch in each group.
+func TestMaxGrowth_DeletedSessions(t *testing.T) {
+	for name, x := range map[string]struct{ sessions, messages, size int }{
+		"long queues":    {2, 3 * reclaimLimit, 1},
+		"many sessions":  {200, 1, 1},
+		"large messages": {2, 3, maxTailBytes / 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := open(t, "store", Options{FS: vfs.NewMem(), MaxGrowth: func() int64 { return 2 }, MayCompact: func() error { return ErrClosed }})
+				s.syncAfter = time.Hour // the committer stays idle
+				synctest.Wait()
+				for round := range 6 {
+					var b store.Batch
+					for i := range x.sessions {
+						b.Add(drop(key(i)))
+						b.Add(put(key(i)))
+					}
+					for n := range uint64(x.messages) {
+						m := message(x.size)
+						for i := range x.sessions {
+							b.Add(add(key(i), n+1, m))
+						}
+					}
+					var q commitQueue
+					q.add(&b, nil, 0)
+					if err := s.apply(&q, &group{}); err != nil || len(s.plan.deleted) > x.sessions {
+						t.Fatalf("round %d: %d deleted sessions are left, %v", round, len(s.plan.deleted), err)
+					}
+				}
+			})
+		})
 	}
 }

@@ -51,10 +51,10 @@ type Options struct {
 	Replica bool
 	// NoCompactions is for a store that is only read, and so must not need more space.
 	NoCompactions bool
-	// CompactAfter, if set, returns by how many bytes the store may grow before it compacts itself entirely; 0 = no limit.
-	// It is called for each commit, and must not block.
-	CompactAfter func() int64
-	// MayCompact must be set with CompactAfter. It is called before each step of such a compaction, and an error ends that.
+	// MaxGrowth, if set, returns by how many bytes the store may grow before it compacts itself entirely; 0 = no limit. After half as
+	// many, freeing the messages of deleted sessions takes precedence over the speed of commits. It is called for each commit, and must not block.
+	MaxGrowth func() int64
+	// MayCompact must be set with MaxGrowth. It is called before each step of such a compaction, and an error ends that.
 	MayCompact func() error
 	// FS is the file system. Default Disk().
 	FS FS

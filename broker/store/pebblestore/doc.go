@@ -37,7 +37,7 @@
 // message.
 //
 // DeleteSession does not release references to shared messages at once. Later commits release a
-// limited number each. The key z survives a crash, so that this continues afterwards.
+// limited number each, and more if writers would outpace them (reclaim.go). The key z survives a crash, so that this continues afterwards.
 //
 // # Summaries
 //

@@ -31,10 +31,11 @@ type plan struct {
 	kept      []*entry    // entries to write
 	deleted   []uint64    // deleted sessions with references to release
 	reclaimed []byte      // key at which reclaim continues with the first of them, nil = its start
-	tallies   []*session  // whose summaries the group may change
-	unsynced  bool        // the last write was not synced
-	trimmed   bool        // a range was deleted or reclaimed since flushTrimmed has last flushed
-	newest    int64       // latest time in a record, ns since 1970
+	debt      reclaimDebt
+	tallies   []*session // whose summaries the group may change
+	unsynced  bool       // the last write was not synced
+	trimmed   bool       // a range was deleted or reclaimed since flushTrimmed has last flushed
+	newest    int64      // latest time in a record, ns since 1970
 	scratch   []byte
 	key       []byte
 	owner     []byte

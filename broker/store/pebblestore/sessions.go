@@ -1,7 +1,6 @@
 package pebblestore
 
 import (
-	"encoding/binary"
 	"errors"
 	"maps"
 	"sync"
@@ -306,74 +305,4 @@ func (p *plan) deleteSession(key mqtt.SessionKey, s *session) error {
 		}
 	}
 	return p.deleteRange(recordKey{s.sid, 0, 0}.append(nil), recordKey{s.sid, kindShared, 0}.append(nil))
-}
-
-// reclaimLimit is the maximum number of references that one group releases for a deleted
-// session.
-const reclaimLimit = 2048
-
-// reclaim releases some references of a deleted session. It is called before the group's batches
-// are planned.
-//
-// It deletes them one by one. After each range deletion, the next read would sort all those in the memtable again.
-func (p *plan) reclaim() error {
-	if len(p.deleted) == 0 {
-		return nil
-	}
-	sid := p.deleted[0]
-	first := p.reclaimed // behind the tombstones of earlier groups
-	p.reclaimed = nil
-	if first == nil {
-		first = recordKey{sid, kindShared, 0}.append(nil)
-	}
-	it, err := p.db.NewIter(&pebble.IterOptions{LowerBound: first, UpperBound: recordKey{sid, kindEnd, 0}.append(nil)})
-	if err != nil {
-		return err
-	}
-	defer it.Close()
-	n, enough := 0, p.refs.read+maxTailBytes
-	var last []byte
-	ok := it.First()
-	for ; ok && n < reclaimLimit && p.refs.read < enough; ok = it.Next() {
-		d := view(it.Value())
-		d.delivery()
-		mid := d.reference()
-		if err := d.end(); err != nil {
-			return damaged(it.Key(), err)
-		}
-		if err := p.refs.release(p, mid); err != nil {
-			return err
-		}
-		if err := p.b.Delete(it.Key(), nil); err != nil {
-			return err
-		}
-		last = append(last[:0], it.Key()...)
-		n++
-	}
-	if err := it.Error(); err != nil {
-		return err
-	}
-	p.trimmed = p.trimmed || n > 0
-	if ok {
-		p.reclaimed = append(last, 0)
-		return nil
-	}
-	p.deleted = p.deleted[1:]
-	return p.b.Delete(appendID(nil, tagDeleted, sid), nil)
-}
-
-// readDeleted returns the deleted sessions that still have references to shared messages.
-func readDeleted(db *pebble.DB) (sids []uint64, err error) {
-	it, err := db.NewIter(&pebble.IterOptions{LowerBound: appendID(nil, tagDeleted, 1), UpperBound: []byte{tagDeleted + 1}})
-	if err != nil {
-		return nil, err
-	}
-	defer it.Close()
-	for ok := it.First(); ok; ok = it.Next() {
-		if len(it.Key()) != 9 {
-			return nil, damaged(it.Key(), errShort)
-		}
-		sids = append(sids, binary.BigEndian.Uint64(it.Key()[1:]))
-	}
-	return sids, it.Error()
 }
