@@ -53,7 +53,12 @@ const (
 func (s *Subscribe) Type() Type { return TypeSubscribe }
 
 func decodeSubscribe(r *reader, v mqtt.Version) *Subscribe {
-	s := &Subscribe{PacketID: r.packetID()}
+	var both struct { // one allocation for the usual packet
+		packet Subscribe
+		first  [1]TopicFilter
+	}
+	s := &both.packet
+	s.PacketID, s.Topics = r.packetID(), both.first[:0]
 	if v >= mqtt.V5 {
 		r.openProperties(in(TypeSubscribe))
 		for id, ok := r.nextProperty(); ok; id, ok = r.nextProperty() {
@@ -65,7 +70,9 @@ func decodeSubscribe(r *reader, v mqtt.Version) *Subscribe {
 			}
 		}
 	}
-	s.Topics = make([]TopicFilter, 0, countFilters(r.p))
+	if n := countFilters(r.p); n > 1 {
+		s.Topics = make([]TopicFilter, 0, n)
+	}
 	for len(r.p) > 0 {
 		f := TopicFilter{Filter: r.owned()}
 		f.decodeOptions(r, v)

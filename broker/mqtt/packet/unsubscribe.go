@@ -21,7 +21,12 @@ type Unsubscribe struct {
 func (u *Unsubscribe) Type() Type { return TypeUnsubscribe }
 
 func decodeUnsubscribe(r *reader, v mqtt.Version) *Unsubscribe {
-	u := &Unsubscribe{PacketID: r.packetID()}
+	var both struct { // one allocation for the usual packet
+		packet Unsubscribe
+		first  [1]string
+	}
+	u := &both.packet
+	u.PacketID, u.Filters = r.packetID(), both.first[:0]
 	if v >= mqtt.V5 {
 		r.openProperties(in(TypeUnsubscribe))
 		for _, ok := r.nextProperty(); ok; _, ok = r.nextProperty() { // the table allows one only
