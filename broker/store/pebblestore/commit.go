@@ -175,7 +175,6 @@ func (s *Store) apply(l *commitQueue, g *group) (err error) {
 	if err := s.plan.begin(); err != nil {
 		return err
 	}
-	reclaimed := s.plan.b.Len()
 	for i := range l.batches {
 		ops := l.ops[l.batches[i].from:l.batches[i].to]
 		if err := s.plan.batch(ops); err != nil {
@@ -186,9 +185,9 @@ func (s *Store) apply(l *commitQueue, g *group) (err error) {
 		return err
 	}
 	if s.options.MaxGrowth != nil {
-		written, limit := int64(s.plan.b.Len()-reclaimed), s.options.MaxGrowth()
-		s.plan.debt.wrote(written, limit/2)
-		s.compactIfGrown(written, limit)
+		limit := s.options.MaxGrowth()
+		s.plan.debt.wrote(int64(l.bytes), limit/2)
+		s.compactIfGrown(int64(s.plan.b.Len()), limit)
 	}
 	if err := s.stamp(); err != nil {
 		return err

@@ -111,8 +111,9 @@ func (s *Store) compactAfter(limit int64) error {
 	if err := s.CompactWhile(context.Background(), s.options.MayCompact); err != nil {
 		return err
 	}
-	g.base = s.tableBytes()
-	s.log.Info("compacted the store, because it has used up much of the free disk space", "mb_before", before>>20, "mb_after", g.base>>20,
+	after := s.tableBytes()
+	g.base = min(before, after) // what was written meanwhile may be waste already
+	s.log.Info("compacted the store, because it has used up much of the free disk space", "mb_before", before>>20, "mb_after", after>>20,
 		"took", time.Since(began).Round(time.Millisecond))
 	return nil
 }

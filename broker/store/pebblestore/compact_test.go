@@ -151,7 +151,7 @@ func TestMaxGrowth_DeletedSessions(t *testing.T) {
 						}
 					}
 					var q commitQueue
-					q.add(&b, nil, 0)
+					q.add(&b, nil, b.Size())
 					if err := s.apply(&q, &group{}); err != nil || len(s.plan.deleted) > x.sessions {
 						t.Fatalf("round %d: %d deleted sessions are left, %v", round, len(s.plan.deleted), err)
 					}
@@ -159,4 +159,41 @@ func TestMaxGrowth_DeletedSessions(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestMaxGrowth_SmallCommitsAfterDeletion: neither the writes of reclaim nor an earlier burst make a small commit wait for more than one step.
+func TestMaxGrowth_SmallCommitsAfterDeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, "store", Options{FS: vfs.NewMem(), MaxGrowth: func() int64 { return 2 }, MayCompact: func() error { return ErrClosed }})
+		s.syncAfter = time.Hour // the committer stays idle
+		synctest.Wait()
+		apply := func(ops ...store.Op) {
+			var q commitQueue
+			q.add(&store.Batch{Ops: ops}, nil, (&store.Batch{Ops: ops}).Size())
+			if err := s.apply(&q, &group{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		const sessions = overdueLimit/reclaimLimit + 10
+		var puts, adds, drops []store.Op
+		for i := range sessions {
+			puts, drops = append(puts, put(key(i))), append(drops, drop(key(i)))
+		}
+		for n := range uint64(reclaimLimit) {
+			m := message(1)
+			for i := range sessions {
+				adds = append(adds, add(key(i), n+1, m))
+			}
+		}
+		apply(append(puts, adds...)...)
+		apply(append(drops, put(key(-1)), add(key(-1), 1, message(4<<20)))...)
+		apply() // pays for the large message
+		for round := range 5 {
+			before := len(s.plan.deleted)
+			apply(put(key(-2 - round)))
+			if freed := before - len(s.plan.deleted); freed != 1 {
+				t.Fatalf("round %d: a small commit has waited for %d of %d deleted sessions, want 1", round, freed, before)
+			}
+		}
+	})
 }

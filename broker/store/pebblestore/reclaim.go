@@ -19,14 +19,15 @@ const (
 // otherwise fill the disk.
 type reclaimDebt struct {
 	written int64 // bytes since there was nothing to reclaim
-	owed    int64 // bytes that reclaim must free beyond its one step for each group
+	owed    int64 // bytes that reclaim must free in the next group
 }
 
-// wrote counts the bytes of a group. Beyond an allowance, reclaim must free twice as much as is written; 0 = no limit.
+// wrote counts the bytes of a group's batches. Beyond an allowance, the next group must free twice as much; 0 = no limit.
+// Later groups owe nothing for it, so small commits are fast again as soon as the large ones end.
 func (d *reclaimDebt) wrote(bytes, allowance int64) {
-	d.written += bytes
+	d.written, d.owed = d.written+bytes, 0
 	if allowance > 0 && d.written > allowance {
-		d.owed += 2 * bytes
+		d.owed = 2 * bytes
 	}
 }
 
