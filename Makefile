@@ -38,7 +38,7 @@ NPM_DONE = packaging/dashboard/node_modules/.package-lock.json
 NPM_ONCE = npm_config_fetch_retries=0 npm_config_fetch_timeout=15000
 
 .PHONY: dashboard
-dashboard: $(BUNDLE) ## bundle the dashboard's script editor (CodeMirror) for the next build; it needs Node.js 18 or later and npm
+dashboard: $(BUNDLE) ## bundle the dashboard's script editor (CodeMirror) for the next build; it needs Node.js 26 or later and npm
 
 $(NPM_DONE): packaging/dashboard/package-lock.json
 	cd packaging/dashboard && $(NPM) ci --include=dev --prefer-offline
@@ -305,8 +305,7 @@ conformance: ## the protocol: wire scripts, and the count of normative statement
 	$(GO) test -count=1 -run '^TestWire' ./broker/core
 	$(GO) test -count=1 -v -run '^TestConformance' ./broker/core
 
-# A number of inputs, not a duration: Go 1.26 now and then takes the end of a
-# duration for a failure (go.dev/issue/75804).
+# A number of inputs, so that the work does not depend on the machine.
 FUZZTIME ?= 500000x
 FUZZED   ?= $(call packages_with,Fuzz)
 # Go scans the coverage counters of all linked packages after each input, which takes most of the time in a test that links the store.

@@ -1,7 +1,7 @@
 // Jaeger, for make jaeger. Version 1.42 takes OTLP, and has half the packages of 1.75.
 module github.com/lunemq/lunemq/jaeger
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/jaegertracing/jaeger/cmd/all-in-one
 

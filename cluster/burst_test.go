@@ -61,7 +61,7 @@ func TestCluster_Burst(t *testing.T) {
 				}
 				if q == mqtt.ExactlyOnce {
 					for i := range each {
-						pub.Send(&packet.Pubrel{Ack: packet.Ack{PacketID: uint16(i + 1)}})
+						pub.Send(&packet.Pubrel{PacketID: uint16(i + 1)})
 						brokertest.Await[*packet.Pubcomp](pub)
 					}
 				}

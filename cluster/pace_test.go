@@ -40,7 +40,7 @@ func TestPace(t *testing.T) {
 			if string(p.Payload) != fmt.Sprint(i) {
 				t.Fatalf("got %s, want %d: the others did not fit into the queue", p.Payload, i)
 			}
-			c.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID}})
+			c.Send(&packet.Puback{PacketID: p.PacketID})
 			if i%20 == 0 {
 				<-time.After(time.Millisecond)
 			}

@@ -83,7 +83,7 @@ func TestShare_Policies(t *testing.T) {
 				}
 				go func() {
 					for p, err := c.Receive(); err == nil; p, err = c.Receive() {
-						c.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.(*packet.Publish).PacketID}})
+						c.Send(&packet.Puback{PacketID: p.(*packet.Publish).PacketID})
 					}
 				}()
 			}

@@ -194,7 +194,7 @@ func TestLowDisk_AcknowledgementBesideRefusal(t *testing.T) {
 		scenario.PublishEach(t, scenario.Publisher(x, 1), "once")
 		m := brokertest.Next[*packet.Publish](c)
 		x.Node(1).LowDisk(true)
-		c.Send(&packet.Puback{Ack: packet.Ack{PacketID: m.PacketID}}, &packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "b"}}})
+		c.Send(&packet.Puback{PacketID: m.PacketID}, &packet.Subscribe{PacketID: 9, Topics: []packet.TopicFilter{{Filter: "b"}}})
 		if ack := brokertest.Next[*packet.Suback](c); !ack.Codes[0].IsError() {
 			t.Fatal("the subscription is not refused")
 		}

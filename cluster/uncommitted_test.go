@@ -65,7 +65,7 @@ func (s slowRecord) Commit(b *store.Batch, done func(error)) {
 // connection's packet is pending. It gets no acknowledgement, since a restart would undo what that confirms.
 func TestQoS2_RepeatedBeforeCommit(t *testing.T) {
 	m := &packet.Publish{Topic: "a", QoS: mqtt.ExactlyOnce, PacketID: 7, Payload: []byte("x")}
-	for name, p := range map[string]packet.Packet{"PUBLISH": m, "PUBREL": &packet.Pubrel{Ack: packet.Ack{PacketID: 7}}} {
+	for name, p := range map[string]packet.Packet{"PUBLISH": m, "PUBREL": &packet.Pubrel{PacketID: 7}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var armed atomic.Bool

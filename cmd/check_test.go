@@ -173,11 +173,11 @@ func TestCheck_Halves(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "l.conf")
 	text := "plugins.passwd = off\nplugins.acl = off\nplugins.webhooks = on\nwebhooks.a.endpoint = http://127.0.0.1:1\nlistener.tcp.a = 127.0.0.1:0\n"
 	for more, want := range map[string]string{
-		"webhooks.a.hook = auth_on_publish":                                                   file + ":6: warning: no webhook checks MQTT 5.0 clients: auth_on_publish has an endpoint, but auth_on_publish_m5 has none; ",
-		"webhooks.a.hook = auth_on_register_m5":                                               file + ":6: warning: no webhook checks MQTT 3.1 and 3.1.1 clients: ",
-		"webhooks.a.hook = on_deliver":                                                        file + ":6: warning: no webhook checks MQTT 5.0 clients: on_deliver has",
+		"webhooks.a.hook = auth_on_publish":     file + ":6: warning: no webhook checks MQTT 5.0 clients: auth_on_publish has an endpoint, but auth_on_publish_m5 has none; ",
+		"webhooks.a.hook = auth_on_register_m5": file + ":6: warning: no webhook checks MQTT 3.1 and 3.1.1 clients: ",
+		"webhooks.a.hook = on_deliver":          file + ":6: warning: no webhook checks MQTT 5.0 clients: on_deliver has",
 		"webhooks.a.hook = auth_on_publish\nlistener.tcp.a.allowed_protocol_versions = [3,4]": "0 warnings",
-		"webhooks.a.hook = on_publish":                                                        "0 warnings",
+		"webhooks.a.hook = on_publish": "0 warnings",
 		"webhooks.a.hook = auth_on_publish\nwebhooks.b.hook = auth_on_publish_m5\nwebhooks.b.endpoint = http://127.0.0.1:1": "0 warnings",
 	} {
 		if err := os.WriteFile(file, []byte(text+more), 0o600); err != nil {

@@ -81,7 +81,7 @@ func TestIntegration_ImportStates(t *testing.T) {
 	publish(1, 2)
 	worker.Take()
 	publish(2, 2)
-	worker.Send(&packet.Pubrec{Ack: packet.Ack{PacketID: brokertest.Next[*packet.Publish](worker).PacketID}})
+	worker.Send(&packet.Pubrec{PacketID: brokertest.Next[*packet.Publish](worker).PacketID})
 	brokertest.Next[*packet.Pubrel](worker)
 	publish(3, 2)
 	publish(4, 1)

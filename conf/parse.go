@@ -200,7 +200,7 @@ func writeValue(value string) (text string, ok bool) {
 
 // badKey returns the syntax error of a key, or "". Dots inside a part are written \.
 func badKey(key string) string {
-	for _, seg := range strings.Split(strings.ReplaceAll(key, `\.`, "_"), ".") {
+	for seg := range strings.SplitSeq(strings.ReplaceAll(key, `\.`, "_"), ".") {
 		if seg == "" {
 			return "a part between two dots is empty"
 		}

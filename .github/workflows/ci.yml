@@ -29,7 +29,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
       - run: make ${{ matrix.target }}
 
   # These tests need Debian's servers and clients, and root for network namespaces.
@@ -38,7 +38,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 360
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged
     strategy:
       fail-fast: false
@@ -59,6 +59,9 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: bash .ci/run packages
       - if: matrix.target == 'acceptance-monitoring' || matrix.target == 'acceptance-containers'
         run: apt-get install -y --no-install-recommends qemu-user zabbix-server-pgsql zabbix-frontend-php php-pgsql icinga2-bin

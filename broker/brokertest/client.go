@@ -213,7 +213,7 @@ func (c *Client) Publish(p packet.Publish) mqtt.ReasonCode {
 	case mqtt.ExactlyOnce:
 		rec := Await[*packet.Pubrec](c)
 		if !rec.Code.IsError() {
-			c.Send(&packet.Pubrel{Ack: packet.Ack{PacketID: p.PacketID}})
+			c.Send(&packet.Pubrel{PacketID: p.PacketID})
 			Await[*packet.Pubcomp](c)
 		}
 		return rec.Code

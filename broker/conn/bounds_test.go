@@ -136,7 +136,7 @@ func TestOutput_Bounded(t *testing.T) {
 	const limit = 1 << 20
 	for name, p := range map[string]packet.Packet{
 		"PINGREQ": &packet.Pingreq{},
-		"PUBREL":  &packet.Pubrel{Ack: packet.Ack{PacketID: 1}},
+		"PUBREL":  &packet.Pubrel{PacketID: 1},
 		"PUBLISH": &packet.Publish{QoS: 1, Topic: "t", PacketID: 1},
 	} {
 		t.Run(name, func(t *testing.T) {

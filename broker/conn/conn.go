@@ -125,7 +125,7 @@ var errEnded = errors.New("conn: closed")
 // listener has proven them.
 func New(s *Server, d *Listener, ec engine.Conn, peer *hook.Client, now time.Time) *Conn {
 	set := s.Settings.Load()
-	c := &Conn{endpoint: endpoint{srv: s, listener: d, m: session.NewMachine(set.Session, now)}, ec: ec}
+	c := &Conn{srv: s, listener: d, m: session.NewMachine(set.Session, now), ec: ec}
 	if peer.Listener == nil {
 		peer.Listener = &d.Info
 	}

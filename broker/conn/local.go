@@ -73,7 +73,7 @@ const (
 func NewLocal(s *Server, d *Listener, peer *hook.Client) *Local {
 	cfg := s.Settings.Load().Session
 	peer.Listener, peer.Version, peer.Principal = &d.Info, mqtt.V311, hook.Anonymous(d.Mountpoint, peer.Peer.Addr())
-	return &Local{endpoint: endpoint{srv: s, listener: d, info: peer, m: session.NewMachine(cfg, time.Now())}, cfg: cfg}
+	return &Local{srv: s, listener: d, info: peer, m: session.NewMachine(cfg, time.Now()), cfg: cfg}
 }
 
 // Close releases what Hold and Reserve have taken. Plugins then drop what they keep for the client.

@@ -2,6 +2,7 @@ package conn
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -156,9 +157,7 @@ func (p *partials) all() map[*Conn]partial {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	list := make(map[*Conn]partial, len(p.list))
-	for c, x := range p.list {
-		list[c] = x
-	}
+	maps.Copy(list, p.list)
 	return list
 }
 

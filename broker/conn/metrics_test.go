@@ -23,7 +23,7 @@ func TestCountReceived(t *testing.T) {
 		in.countPacket(packet.TypePublish, &packet.Publish{})
 		in.countReceived(&packet.Puback{})
 	}
-	in.countReceived(&packet.Puback{Ack: packet.Ack{Code: mqtt.QuotaExceeded}})
+	in.countReceived(&packet.Puback{Code: mqtt.QuotaExceeded})
 	m := in.conn.srv.Metrics
 	if n := m.MQTTPublishReceived.For(true).Count(); n != 0 {
 		t.Errorf("%d PUBLISH packets before the end of the batch", n)

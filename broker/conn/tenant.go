@@ -509,8 +509,7 @@ func (tenantRetainedError) Is(target error) bool { return target == errRetained 
 
 // countUnretained counts an error of MayRetain for the tenant whose limit has caused it.
 func (s *Server) countUnretained(err error) {
-	var tenant tenantRetainedError
-	if errors.As(err, &tenant) {
+	if tenant, ok := errors.AsType[tenantRetainedError](err); ok {
 		if a := s.Tenants.Of(string(tenant)); a != nil {
 			a.RetainRefused.Add(1)
 		}

@@ -109,7 +109,7 @@ func TestTenant_CostlyDeliveryChecksYield(t *testing.T) {
 	}
 	first := brokertest.Next[*packet.Publish](c)
 	costly.Store(true)
-	c.Send(&packet.Pingreq{}, &packet.Puback{Ack: packet.Ack{PacketID: first.PacketID}}) // one write, so one flush
+	c.Send(&packet.Pingreq{}, &packet.Puback{PacketID: first.PacketID}) // one write, so one flush
 	brokertest.Next[*packet.Pingresp](c)
 	resume()
 	if got := c.Take(); got.Topic != "last" {
@@ -501,7 +501,7 @@ func TestTenant_ReleasesWaitForCommits(t *testing.T) {
 		b := withTenant(t, brokertest.Options{})
 		c, _ := b.Connect(packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60})
 		b.Tenants.Of("acme").Uncommitted.Add(1 << 30)
-		c.Send(&packet.Pubrel{Ack: packet.Ack{PacketID: 1}})
+		c.Send(&packet.Pubrel{PacketID: 1})
 		c.Silent(time.Second)
 		b.Tenants.Of("acme").Uncommitted.Add(-1 << 30)
 		brokertest.Next[*packet.Pubcomp](c)

@@ -60,7 +60,7 @@ func route(b *testing.B, q mqtt.QoS, plugins ...broker.Plugin) {
 				return
 			}
 			if rec, ok := a.(*packet.Pubrec); ok {
-				pub.Send(&packet.Pubrel{Ack: packet.Ack{PacketID: rec.PacketID}})
+				pub.Send(&packet.Pubrel{PacketID: rec.PacketID})
 			}
 		}
 	}()

@@ -108,7 +108,7 @@ func took(t *testing.T, c *brokertest.Client) (list []string) {
 			}
 			list, quiet = append(list, string(pub.Payload)), -1
 			if pub.QoS > 0 {
-				c.Send(&packet.Puback{Ack: packet.Ack{PacketID: pub.PacketID}})
+				c.Send(&packet.Puback{PacketID: pub.PacketID})
 			}
 		}
 	}

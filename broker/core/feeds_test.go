@@ -125,7 +125,7 @@ func TestFeed_ReportsEachMessageAndKeepsOnlyThePosition(t *testing.T) {
 	if c.Quiet(); one.QoS != mqtt.AtLeastOnce || one.Retain {
 		t.Errorf("got %+v", one)
 	}
-	c.Send(&packet.Puback{Ack: packet.Ack{PacketID: one.PacketID}}, &packet.Puback{Ack: packet.Ack{PacketID: two.PacketID, Code: mqtt.UnspecifiedError}})
+	c.Send(&packet.Puback{PacketID: one.PacketID}, &packet.Puback{PacketID: two.PacketID, Code: mqtt.UnspecifiedError})
 	brokertest.Next[*packet.Publish](c)
 	brokertest.Next[*packet.Publish](c)
 	c.Close()
@@ -147,7 +147,7 @@ func TestFeed_ReportsEachMessageAndKeepsOnlyThePosition(t *testing.T) {
 	one, two = brokertest.Next[*packet.Publish](c), brokertest.Next[*packet.Publish](c)
 	c.Send(&packet.Unsubscribe{PacketID: 1, Filters: []string{"$feed/a"}})
 	brokertest.Next[*packet.Unsuback](c)
-	c.Send(&packet.Puback{Ack: packet.Ack{PacketID: one.PacketID}}, &packet.Puback{Ack: packet.Ack{PacketID: two.PacketID}})
+	c.Send(&packet.Puback{PacketID: one.PacketID}, &packet.Puback{PacketID: two.PacketID})
 	f.expect(t, `open "6"`, "9 unsent", "7 acknowledged", "8 acknowledged", "close")
 	c.Subscribe(mqtt.AtMostOnce, "$feed/a")
 	f.offer("a", 10)

@@ -42,13 +42,11 @@ func startModifier(t *testing.T, m modifier) *brokertest.Broker {
 
 // fields returns the names of a structure's fields.
 func fields[T any]() (names []string) {
-	for i := range reflect.TypeFor[T]().NumField() {
-		names = append(names, reflect.TypeFor[T]().Field(i).Name)
+	for field := range reflect.TypeFor[T]().Fields() {
+		names = append(names, field.Name)
 	}
 	return names
 }
-
-func ptr[T any](v T) *T { return &v }
 
 // world is a broker with a client that was modified, and one that was not.
 type world struct {
@@ -100,32 +98,32 @@ var registerCases = map[string]struct {
 			w.Error("not moved")
 		}
 	}},
-	"Username": {hook.RegisterResult{Username: ptr("other")}, packet.Connect{Version: 4, CleanStart: true}, func(w *world) {
+	"Username": {hook.RegisterResult{Username: new("other")}, packet.Connect{Version: 4, CleanStart: true}, func(w *world) {
 		if _, _, _, user := w.info(); user != "other" {
 			w.Errorf("user name %q", user)
 		}
 	}},
-	"CleanStart": {hook.RegisterResult{CleanStart: ptr(false)}, packet.Connect{Version: 4, CleanStart: true}, func(w *world) {
+	"CleanStart": {hook.RegisterResult{CleanStart: new(false)}, packet.Connect{Version: 4, CleanStart: true}, func(w *world) {
 		if _, _, persistent, _ := w.info(); !persistent {
 			w.Error("the session is not kept")
 		}
 	}},
-	"SessionExpiry": {hook.RegisterResult{SessionExpiry: ptr(7 * time.Second)}, packet.Connect{Version: 5}, func(w *world) {
+	"SessionExpiry": {hook.RegisterResult{SessionExpiry: new(7 * time.Second)}, packet.Connect{Version: 5}, func(w *world) {
 		if _, _, persistent, _ := w.info(); !persistent || w.ack.SessionExpiry != 7 {
 			w.Errorf("announced %d s, kept %v", w.ack.SessionExpiry, persistent)
 		}
 	}},
-	"MaxMessageSize": {hook.RegisterResult{MaxMessageSize: ptr(50)}, packet.Connect{Version: 5}, func(w *world) {
+	"MaxMessageSize": {hook.RegisterResult{MaxMessageSize: new(50)}, packet.Connect{Version: 5}, func(w *world) {
 		w.c.Send(&packet.Publish{Topic: "t", Payload: make([]byte, 60)})
 		if d := w.c.Ended(); d == nil || d.Code != mqtt.PacketTooLarge || w.ack.MaximumPacketSize != 50 {
 			w.Errorf("got %+v, announced %d", d, w.ack.MaximumPacketSize)
 		}
 	}},
-	"MaxMessageRate": {hook.RegisterResult{MaxMessageRate: ptr(1)}, packet.Connect{Version: 5}, func(w *world) {
+	"MaxMessageRate": {hook.RegisterResult{MaxMessageRate: new(1)}, packet.Connect{Version: 5}, func(w *world) {
 		w.c.Send(&packet.Publish{Topic: "t"}, &packet.Pingreq{})
 		w.c.Silent(30 * time.Millisecond)
 	}},
-	"MaxDeliveryRate": {hook.RegisterResult{MaxDeliveryRate: ptr(5)}, packet.Connect{Version: 5}, func(w *world) {
+	"MaxDeliveryRate": {hook.RegisterResult{MaxDeliveryRate: new(5)}, packet.Connect{Version: 5}, func(w *world) {
 		w.c.Subscribe(0, w.id)
 		began := time.Now()
 		w.publish(2)
@@ -139,14 +137,14 @@ var registerCases = map[string]struct {
 		w.publish(1)
 		w.c.Take()
 	}},
-	"MaxInflight": {hook.RegisterResult{MaxInflight: ptr(2)}, packet.Connect{Version: 4, CleanStart: true}, func(w *world) {
+	"MaxInflight": {hook.RegisterResult{MaxInflight: new(2)}, packet.Connect{Version: 4, CleanStart: true}, func(w *world) {
 		w.c.Subscribe(1, w.id)
 		w.publish(4)
 		brokertest.Next[*packet.Publish](w.c)
 		brokertest.Next[*packet.Publish](w.c)
 		w.c.Quiet()
 	}},
-	"ReceiveMaximum": {hook.RegisterResult{ReceiveMaximum: ptr(uint16(9)), MaxInflight: ptr(100)}, packet.Connect{Version: 5, ReceiveMaximum: 1}, func(w *world) {
+	"ReceiveMaximum": {hook.RegisterResult{ReceiveMaximum: new(uint16(9)), MaxInflight: new(100)}, packet.Connect{Version: 5, ReceiveMaximum: 1}, func(w *world) {
 		if w.ack.ReceiveMaximum != 9 {
 			w.Errorf("announced %d", w.ack.ReceiveMaximum)
 		}
@@ -168,12 +166,12 @@ var registerCases = map[string]struct {
 			w.Error("a client with an expired credential is accepted")
 		}
 	}},
-	"MaxConnectionLifetime": {hook.RegisterResult{MaxConnectionLifetime: ptr(30 * time.Millisecond)}, packet.Connect{Version: 5}, func(w *world) {
+	"MaxConnectionLifetime": {hook.RegisterResult{MaxConnectionLifetime: new(30 * time.Millisecond)}, packet.Connect{Version: 5}, func(w *world) {
 		if d := w.c.Ended(); d == nil || d.Code != mqtt.AdministrativeAction {
 			w.Errorf("got %+v", d)
 		}
 	}},
-	"RetryInterval": {hook.RegisterResult{RetryInterval: ptr(20 * time.Millisecond)}, packet.Connect{Version: 4, CleanStart: true}, func(w *world) {
+	"RetryInterval": {hook.RegisterResult{RetryInterval: new(20 * time.Millisecond)}, packet.Connect{Version: 4, CleanStart: true}, func(w *world) {
 		w.c.Subscribe(1, w.id)
 		w.publish(1)
 		brokertest.Next[*packet.Publish](w.c)
@@ -181,21 +179,21 @@ var registerCases = map[string]struct {
 			w.Error("no repeat")
 		}
 	}},
-	"UpgradeQoS": {hook.RegisterResult{UpgradeQoS: ptr(true)}, packet.Connect{Version: 4, CleanStart: true}, func(w *world) {
+	"UpgradeQoS": {hook.RegisterResult{UpgradeQoS: new(true)}, packet.Connect{Version: 4, CleanStart: true}, func(w *world) {
 		w.c.Subscribe(1, w.id)
 		w.pub.Publish(packet.Publish{Topic: w.id})
 		if w.c.Take().QoS != 1 {
 			w.Error("QoS not raised")
 		}
 	}},
-	"MaxOnlineMessages": {hook.RegisterResult{MaxOnlineMessages: ptr(2), MaxInflight: ptr(1)}, packet.Connect{Version: 4, CleanStart: true}, func(w *world) {
+	"MaxOnlineMessages": {hook.RegisterResult{MaxOnlineMessages: new(2), MaxInflight: new(1)}, packet.Connect{Version: 4, CleanStart: true}, func(w *world) {
 		w.c.Subscribe(1, w.id)
 		w.publish(6)
 		if _, queued, _, _ := w.info(); queued != 2 {
 			w.Errorf("%d wait", queued)
 		}
 	}},
-	"MaxOfflineMessages": {hook.RegisterResult{MaxOfflineMessages: ptr(2)}, packet.Connect{Version: 4}, func(w *world) {
+	"MaxOfflineMessages": {hook.RegisterResult{MaxOfflineMessages: new(2)}, packet.Connect{Version: 4}, func(w *world) {
 		w.c.Subscribe(1, w.id)
 		w.away()
 		w.publish(6)
@@ -203,14 +201,14 @@ var registerCases = map[string]struct {
 			w.Errorf("%d wait", queued)
 		}
 	}},
-	"QueueType": {hook.RegisterResult{QueueType: ptr("lifo")}, packet.Connect{Version: 4}, func(w *world) {
+	"QueueType": {hook.RegisterResult{QueueType: new("lifo")}, packet.Connect{Version: 4}, func(w *world) {
 		w.c.Subscribe(1, w.id)
 		w.away()
 		w.publish(2)
 		w.c, _ = w.b.Connect(packet.Connect{Version: 4, ClientID: w.id})
 		payloads(w.T, w.c, "1", "0")
 	}},
-	"SharedSubscriptionPolicy": {hook.RegisterResult{SharedSubscriptionPolicy: ptr("random")}, packet.Connect{Version: 5}, func(w *world) {
+	"SharedSubscriptionPolicy": {hook.RegisterResult{SharedSubscriptionPolicy: new("random")}, packet.Connect{Version: 5}, func(w *world) {
 		if turns(w, w.c) || !turns(w, w.pub) {
 			w.Error("messages of the one client are to be shared at random, those of the other turn by turn")
 		}
@@ -279,16 +277,16 @@ func TestPublishResult(t *testing.T) {
 		mod  hook.PublishResult
 		want packet.Publish // of what a subscriber of everything gets
 	}{
-		"Topic":      {hook.PublishResult{Topic: ptr("other")}, packet.Publish{Topic: "other", QoS: 1, Payload: []byte("x")}},
-		"Payload":    {hook.PublishResult{Payload: ptr([]byte("new"))}, packet.Publish{Topic: "Payload", QoS: 1, Payload: []byte("new")}},
-		"QoS":        {hook.PublishResult{QoS: ptr(mqtt.ExactlyOnce)}, packet.Publish{Topic: "QoS", QoS: 2, Payload: []byte("x")}},
-		"Retain":     {hook.PublishResult{Retain: ptr(true)}, packet.Publish{Topic: "Retain", QoS: 1, Payload: []byte("x"), Retain: true}},
-		"Mountpoint": {hook.PublishResult{Mountpoint: ptr("m")}, packet.Publish{Topic: "Mountpoint", QoS: 1, Payload: []byte("x")}},
+		"Topic":      {hook.PublishResult{Topic: new("other")}, packet.Publish{Topic: "other", QoS: 1, Payload: []byte("x")}},
+		"Payload":    {hook.PublishResult{Payload: new([]byte("new"))}, packet.Publish{Topic: "Payload", QoS: 1, Payload: []byte("new")}},
+		"QoS":        {hook.PublishResult{QoS: new(mqtt.ExactlyOnce)}, packet.Publish{Topic: "QoS", QoS: 2, Payload: []byte("x")}},
+		"Retain":     {hook.PublishResult{Retain: new(true)}, packet.Publish{Topic: "Retain", QoS: 1, Payload: []byte("x"), Retain: true}},
+		"Mountpoint": {hook.PublishResult{Mountpoint: new("m")}, packet.Publish{Topic: "Mountpoint", QoS: 1, Payload: []byte("x")}},
 		"Throttle":   {hook.PublishResult{Throttle: 400 * time.Millisecond}, packet.Publish{Topic: "Throttle", QoS: 1, Payload: []byte("x")}},
 		"Properties": {hook.PublishResult{Properties: &properties}, packet.Publish{Topic: "Properties", QoS: 1, Payload: []byte("x"), Properties: properties}},
-		"Expiry":     {hook.PublishResult{Expiry: ptr(100 * time.Second)}, packet.Publish{Topic: "Expiry", QoS: 1, Payload: []byte("x"), HasMessageExpiry: true, MessageExpiry: 100}},
+		"Expiry":     {hook.PublishResult{Expiry: new(100 * time.Second)}, packet.Publish{Topic: "Expiry", QoS: 1, Payload: []byte("x"), HasMessageExpiry: true, MessageExpiry: 100}},
 		"Publisher":  {hook.PublishResult{Publisher: &mqtt.SessionKey{ClientID: "else"}}, packet.Publish{Topic: "Publisher", QoS: 1, Payload: []byte("x")}},
-		"WillDelay":  {hook.PublishResult{WillDelay: ptr(time.Duration(0))}, packet.Publish{Topic: "WillDelay", QoS: 1, Payload: []byte("x")}},
+		"WillDelay":  {hook.PublishResult{WillDelay: new(time.Duration(0))}, packet.Publish{Topic: "WillDelay", QoS: 1, Payload: []byte("x")}},
 	}
 	m := modifier{register: map[string]*hook.RegisterResult{"elsewhere": {Key: &mqtt.SessionKey{Mountpoint: "m", ClientID: "elsewhere"}}}, publish: map[string]*hook.PublishResult{}}
 	for name, c := range cases {
@@ -334,7 +332,7 @@ func TestPublishResult(t *testing.T) {
 // TestPublishResult_Invalid: what a plugin makes of a message that no client
 // could publish is refused.
 func TestPublishResult_Invalid(t *testing.T) {
-	b := startModifier(t, modifier{publish: map[string]*hook.PublishResult{"wildcard": {Topic: ptr("a/#")}, "empty": {Topic: ptr("")}, "qos": {QoS: ptr(mqtt.QoS(3))}}})
+	b := startModifier(t, modifier{publish: map[string]*hook.PublishResult{"wildcard": {Topic: new("a/#")}, "empty": {Topic: new("")}, "qos": {QoS: new(mqtt.QoS(3))}}})
 	sub, _ := b.Connect(packet.Connect{ClientID: "sub", CleanStart: true})
 	sub.Subscribe(2, "#")
 	for _, name := range []string{"wildcard", "empty", "qos"} {
@@ -413,7 +411,7 @@ func TestSession_PrivateTopics(t *testing.T) {
 // TestRegisterResult_Takeover: a client with a policy of its own may take over a connection, which waits
 // for the store.
 func TestRegisterResult_Takeover(t *testing.T) {
-	b := startModifier(t, modifier{register: map[string]*hook.RegisterResult{"c": {SharedSubscriptionPolicy: ptr("random")}}})
+	b := startModifier(t, modifier{register: map[string]*hook.RegisterResult{"c": {SharedSubscriptionPolicy: new("random")}}})
 	for range 2 {
 		c, ack := b.Connect(packet.Connect{Version: 5, ClientID: "c", HasSessionExpiry: true, SessionExpiry: 3600})
 		if ack.Code != mqtt.Success {

@@ -76,7 +76,7 @@ func takeAll(t *testing.T, b *brokertest.Broker, id string, n int, wanted func(i
 		if string(p.Payload) != fmt.Sprint(i) {
 			t.Fatalf("%s: got %s, want %d", id, p.Payload, i)
 		}
-		c.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID}})
+		c.Send(&packet.Puback{PacketID: p.PacketID})
 	}
 	c.Quiet()
 }

@@ -96,7 +96,7 @@ func TestReauthorize_ForgottenSubscription(t *testing.T) {
 		c.Send(&packet.Unsubscribe{PacketID: 1, Filters: filters})
 		brokertest.Next[*packet.Unsuback](c)
 		p.revoke(t, b, "Unchanged")
-		c.Send(&packet.Puback{Ack: packet.Ack{PacketID: first.PacketID}})
+		c.Send(&packet.Puback{PacketID: first.PacketID})
 		c.Quiet()
 	})
 }

@@ -100,7 +100,7 @@ func TestReview_Retained(t *testing.T) {
 	c.Subscribe(mqtt.AtLeastOnce, "a/+")
 	first := brokertest.Next[*packet.Publish](c)
 	x.setIf("topic b", "", func() bool { return x.refused() > 0 })
-	c.Send(&packet.Puback{Ack: packet.Ack{PacketID: first.PacketID}})
+	c.Send(&packet.Puback{PacketID: first.PacketID})
 	c.Quiet()
 }
 

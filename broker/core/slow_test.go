@@ -56,7 +56,7 @@ func TestQueue_SlowConsumer(t *testing.T) {
 		if want := fmt.Sprint(i % burst); string(p.Payload) != want {
 			t.Fatalf("got message %s, want %s", p.Payload, want)
 		}
-		if acks = append(acks, &packet.Puback{Ack: packet.Ack{PacketID: p.PacketID}}); len(acks) == batch {
+		if acks = append(acks, &packet.Puback{PacketID: p.PacketID}); len(acks) == batch {
 			c.Send(acks...)
 			acks = nil
 		}

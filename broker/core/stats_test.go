@@ -62,7 +62,7 @@ func TestSessionStats_ConnectedAndOffline(t *testing.T) {
 		p := brokertest.Next[*packet.Publish](c)
 		<-time.After(2 * time.Second)
 		checkRow(t, b, show, pairAt("oldest_message_at", sent), pairAt("unacknowledged_since", sent), pairAt("last_packet_at", sent))
-		c.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID}})
+		c.Send(&packet.Puback{PacketID: p.PacketID})
 		checkRow(t, b, show, "ack_time_us=2000000", "unacknowledged_since=<nil>", "oldest_message_at=<nil>", "messages_sent=1", "messages_received=3")
 		publisher.Close()
 

@@ -141,16 +141,16 @@ func received(t *testing.T, c *brokertest.Client) (list []string) {
 					p.SubscriptionIDs, p.Properties, p.HasMessageExpiry, p.Payload, sum.Sum(nil)))
 				switch p.QoS {
 				case mqtt.AtLeastOnce:
-					c.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID}})
+					c.Send(&packet.Puback{PacketID: p.PacketID})
 				case mqtt.ExactlyOnce:
-					c.Send(&packet.Pubrec{Ack: packet.Ack{PacketID: p.PacketID}})
+					c.Send(&packet.Pubrec{PacketID: p.PacketID})
 				}
 			case *packet.Pubrel:
-				c.Send(&packet.Pubcomp{Ack: packet.Ack{PacketID: p.PacketID}})
+				c.Send(&packet.Pubcomp{PacketID: p.PacketID})
 			case *packet.Pubrec:
 				list = append(list, fmt.Sprintf("%T %+v", p, p))
 				if !p.Code.IsError() {
-					c.Send(&packet.Pubrel{Ack: packet.Ack{PacketID: p.PacketID}})
+					c.Send(&packet.Pubrel{PacketID: p.PacketID})
 				}
 			default:
 				list = append(list, fmt.Sprintf("%T %+v", p, p))

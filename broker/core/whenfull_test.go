@@ -29,7 +29,7 @@ func TestDropOldest_WhileLoading(t *testing.T) {
 			t.Fatalf("message %d follows %d", n, last)
 		}
 		last = n
-		s.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID}})
+		s.Send(&packet.Puback{PacketID: p.PacketID})
 	}
 	for round := range rounds {
 		hangUp(t, b, s, "s")

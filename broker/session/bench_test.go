@@ -30,7 +30,7 @@ func BenchmarkDeliver_QoS1(b *testing.B) {
 			deliver()
 		}
 		acks = acks[:0]
-		m.st.window.each(func(f *inflight) { acks = (&packet.Puback{Ack: packet.Ack{PacketID: f.id()}}).Append(acks, mqtt.V311) })
+		m.st.window.each(func(f *inflight) { acks = (&packet.Puback{PacketID: f.id()}).Append(acks, mqtt.V311) })
 		if m.Acknowledge(t0, packet.FindAcks(acks), &batch) != window {
 			b.Fatal("not all were sent")
 		}

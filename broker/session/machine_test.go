@@ -68,18 +68,18 @@ func TestDeliver_Quota(t *testing.T) {
 	if got := received(t, m); len(got) != 2 || st.Queue.Len() != 4 {
 		t.Fatalf("sent %d, queued %d", len(got), st.Queue.Len())
 	}
-	if _, err := m.Receive(t0, &packet.Puback{Ack: packet.Ack{PacketID: 2}}, &b); err != nil {
+	if _, err := m.Receive(t0, &packet.Puback{PacketID: 2}, &b); err != nil {
 		t.Fatal(err)
 	}
 	m.Flow(t0, &b)
 	if got := received(t, m); len(got) != 1 || got[0].(*packet.Publish).PacketID != 3 {
 		t.Fatalf("got %v", got)
 	}
-	if _, err := m.Receive(t0, &packet.Puback{Ack: packet.Ack{PacketID: 99}}, &b); err != nil {
+	if _, err := m.Receive(t0, &packet.Puback{PacketID: 99}, &b); err != nil {
 		t.Fatal("an unknown PUBACK is only counted:", err)
 	}
 	for _, id := range []uint16{1, 3} {
-		_, _ = m.Receive(t0, &packet.Puback{Ack: packet.Ack{PacketID: id}}, &b)
+		_, _ = m.Receive(t0, &packet.Puback{PacketID: id}, &b)
 	}
 	m.Flow(t0, &b)
 	if got := received(t, m); len(got) != 3 || got[2].(*packet.Publish).QoS != mqtt.AtMostOnce {
@@ -104,7 +104,7 @@ func TestPublish_QoS2Duplicate(t *testing.T) {
 	if got := received(t, m); len(got) != 2 {
 		t.Fatalf("%d PUBREC, want 2", len(got))
 	}
-	if ev, err := m.Receive(t0, &packet.Pubrel{Ack: packet.Ack{PacketID: 7}}, &b); err != nil || ev.Kind != None {
+	if ev, err := m.Receive(t0, &packet.Pubrel{PacketID: 7}, &b); err != nil || ev.Kind != None {
 		t.Fatal(ev, err)
 	}
 	if got := received(t, m); len(got) != 1 || got[0].Type() != packet.TypePubcomp {
@@ -121,7 +121,7 @@ func TestOutgoing_QoS2AndResume(t *testing.T) {
 	m.Deliver(t0, message(1, mqtt.ExactlyOnce), &b)
 	m.Deliver(t0, message(2, mqtt.ExactlyOnce), &b)
 	m.Deliver(t0, message(3, mqtt.AtLeastOnce), &b)
-	if _, err := m.Receive(t0, &packet.Pubrec{Ack: packet.Ack{PacketID: 1}}, &b); err != nil {
+	if _, err := m.Receive(t0, &packet.Pubrec{PacketID: 1}, &b); err != nil {
 		t.Fatal(err)
 	}
 	if got := received(t, m); len(got) != 4 || got[3].Type() != packet.TypePubrel {
@@ -213,7 +213,7 @@ func TestDeliver_LimitsAndExpiry(t *testing.T) {
 	it := st.Queue.Next(false)
 	it.Message.Expires = t0.Add(time.Second)
 	received(t, m)
-	_, _ = m.Receive(t0, &packet.Puback{Ack: packet.Ack{PacketID: 1}}, &b)
+	_, _ = m.Receive(t0, &packet.Puback{PacketID: 1}, &b)
 	m.Flow(t0.Add(2*time.Second), &b)
 	tally = takeTally(m)
 	if len(tally.Drops) != 1 || tally.Drops[0].Reason != mqtt.DropExpired {

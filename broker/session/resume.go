@@ -81,7 +81,7 @@ func (m *Machine) sendAgain(now time.Time, f *inflight) {
 	case stepSent:
 		m.encode(now, &f.item.Delivery, f.out(), f.id(), true)
 	case stepReleased:
-		m.send(&packet.Pubrel{Ack: packet.Ack{PacketID: f.id()}})
+		m.send(&packet.Pubrel{PacketID: f.id()})
 	}
 }
 

@@ -39,7 +39,7 @@ func TestVerdicts_Quota(t *testing.T) {
 	if _, ok = m.Undecided(); ok || len(received(t, m)) != 1 || st.Queue.Len() != 2 {
 		t.Fatalf("asked %v with the quota used up, %d wait", ok, st.Queue.Len())
 	}
-	_, _ = m.Receive(t0, &packet.Puback{Ack: packet.Ack{PacketID: 1}}, &b)
+	_, _ = m.Receive(t0, &packet.Puback{PacketID: 1}, &b)
 	if q, ok = m.Undecided(); !ok || q.Item.Number != 2 {
 		t.Fatal("not asked when there is room again")
 	}
@@ -258,7 +258,7 @@ func askers(t *testing.T, seed uint64, lifo bool, fault func(*State)) (got []str
 				acked++
 				for _, f := range st.window.all() {
 					if f.step == stepSent {
-						_, _ = m.Receive(t0, &packet.Puback{Ack: packet.Ack{PacketID: f.id()}}, &b)
+						_, _ = m.Receive(t0, &packet.Puback{PacketID: f.id()}, &b)
 						break
 					}
 				}

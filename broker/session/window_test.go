@@ -2,6 +2,7 @@ package session
 
 import (
 	"math/rand"
+	"slices"
 	"testing"
 	"time"
 
@@ -159,11 +160,11 @@ func TestResponses_Order(t *testing.T) {
 	for id := uint16(1); id <= 300; id++ {
 		slots = append(slots, m.expect(4, id))
 	}
-	for i := len(slots) - 1; i >= 0; i-- {
+	for _, slot := range slices.Backward(slots) {
 		if len(m.Output()) != 0 {
 			t.Fatal("answered before the first was ready")
 		}
-		m.Respond(slots[i], mqtt.Success, "")
+		m.Respond(slot, mqtt.Success, "")
 	}
 	out := m.Output()
 	for id := 1; id <= 300; id++ {

@@ -79,7 +79,7 @@ func parseParcel(record string, value []byte) (*Parcel, error) {
 	if len(value) < header {
 		return nil, errMalformed
 	}
-	p := &Parcel{Address: Address{To: binary.BigEndian.Uint64(value), Number: binary.BigEndian.Uint64(value[8:])}, record: record,
+	p := &Parcel{To: binary.BigEndian.Uint64(value), Number: binary.BigEndian.Uint64(value[8:]), record: record,
 		deleting: make(chan struct{}, 1)}
 	if id := record[len(parcelRecord):]; len(id) == 8 { // absent in the store of an earlier version
 		p.Transfer = binary.BigEndian.Uint64([]byte(id))

@@ -69,7 +69,7 @@ func (n *Node) start(refusal error) error {
 	shipped := node.New(node.Options{Adjust: n.adjust, Attached: n.attached,
 		OpenDirectory: func() membership.MachineDirectory { return directory{n.dir, x.o.Failover > 0, refusal} }})
 	b := brokertest.NewNode(x.t, brokertest.Options{Plugins: plugins, Set: n.settings()}, brokertest.Node{
-		Options: broker.Options{System: machine, Sockets: machine}, Cluster: withStore{shipped, n}, Dial: n.TryDial})
+		System: machine, Sockets: machine, Cluster: withStore{shipped, n}, Dial: n.TryDial})
 	go func() { started <- b.Host.Start(context.Background()) }()
 	if err := <-started; err != nil {
 		return err

@@ -88,7 +88,7 @@ func (p *publisher) resume() {
 	}
 	for _, x := range p.open {
 		if x.received {
-			_ = p.conn.Send(&packet.Pubrel{Ack: packet.Ack{PacketID: x.packet.PacketID}})
+			_ = p.conn.Send(&packet.Pubrel{PacketID: x.packet.PacketID})
 			continue
 		}
 		x.packet.Dup = true

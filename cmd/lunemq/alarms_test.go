@@ -33,7 +33,7 @@ func TestAlarmCommands(t *testing.T) {
 			t.Errorf("%s: there is no command %q", n, line)
 			continue
 		}
-		for _, w := range strings.Fields(strings.TrimPrefix(line, all[i].Path)) {
+		for w := range strings.FieldsSeq(strings.TrimPrefix(line, all[i].Path)) {
 			name, _, _ := strings.Cut(w, "=")
 			known := all[i].Words != ""
 			if flag, is := strings.CutPrefix(name, "--"); is {

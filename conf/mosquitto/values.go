@@ -65,7 +65,7 @@ func proxyProtocol(string) []Setting {
 func protocolVersions(value string) string {
 	var list []string
 	value, _, _ = strings.Cut(value, "#")
-	for _, v := range strings.Fields(strings.ReplaceAll(value, ",", " ")) {
+	for v := range strings.FieldsSeq(strings.ReplaceAll(value, ",", " ")) {
 		list = append(list, words("3", "3,131", "4", "4,132")(v))
 	}
 	return strings.Join(list, ",")

@@ -5,11 +5,11 @@
 //   node build.js sbom       copy a CycloneDX document from standard input, adding the bundled packages
 
 import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
 
-const here = (path) => fileURLToPath(new URL(path, import.meta.url));
+const here = (path) => join(import.meta.dirname, path);
 
 // bundled lists the packages of the lock file, except for build and test tools.
 const bundled = Object.entries(JSON.parse(readFileSync(here("package-lock.json"))).packages)

@@ -61,13 +61,13 @@ func TestAcked(t *testing.T) {
 		l.count(acked+" "+name+" 2 100000", 1)
 		if v == mqtt.V5 {
 			pub.Publish(packet.Publish{Topic: name, QoS: 1})
-			sub.Send(&packet.Puback{Ack: packet.Ack{PacketID: brokertest.Next[*packet.Publish](sub).PacketID, Code: mqtt.UnspecifiedError}})
+			sub.Send(&packet.Puback{PacketID: brokertest.Next[*packet.Publish](sub).PacketID, Code: mqtt.UnspecifiedError})
 			sub.Quiet()
 		}
 		l.count(acked, 2)
 
 		pub.Publish(packet.Publish{Topic: name, QoS: 1, Payload: []byte("end")})
-		sub.Send(&packet.Puback{Ack: packet.Ack{PacketID: brokertest.Next[*packet.Publish](sub).PacketID}}, &packet.Disconnect{})
+		sub.Send(&packet.Puback{PacketID: brokertest.Next[*packet.Publish](sub).PacketID}, &packet.Disconnect{})
 		l.logs(acked + " " + name + " 1 3")
 	}
 }

@@ -92,7 +92,7 @@ func (h *Hooks) AuthOnRegister(ctx context.Context, q *hook.Register) (hook.Verd
 
 func (st stage) AuthOnRegister(ctx context.Context, r *hook.Register) (hook.Verdict, *hook.RegisterResult) {
 	answers := hook.NewAnswers(r)
-	q := question{about: about{client: r.Client.Key, waiter: r.Client}, slot: slotOf(authOnRegister, r.Client), secret: r.Password, record: r.Record}
+	q := question{client: r.Client.Key, waiter: r.Client, slot: slotOf(authOnRegister, r.Client), secret: r.Password, record: r.Record}
 	v, res := answers.Result(st.ask(lualib.WithClient(ctx, r.Client), &q, func(v *schema.Values) { v.AuthOnRegister(answers.Request()) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict { return answers.Add(c, a.Register) }))
 	if v.Decision == hook.OK && !r.Honors(res) {
@@ -114,7 +114,7 @@ func (st stage) AuthOnPublish(ctx context.Context, p *hook.Publish) (v hook.Verd
 		}
 	}
 	answers, modified := hook.NewAnswers(p), false
-	q := question{about: about{client: p.Client.Key, topic: p.Message.Topic, large: len(p.Message.Payload) > largePayload},
+	q := question{client: p.Client.Key, topic: p.Message.Topic, large: len(p.Message.Payload) > largePayload,
 		slot: slotOf(authOnPublish, p.Client), record: p.Record}
 	if p.Will && !p.Client.Ended() { // it is part of a login
 		q.waiter = p.Client
@@ -153,7 +153,7 @@ func (st stage) AuthOnSubscribe(ctx context.Context, s *hook.Subscribe) (hook.Ve
 		ctx = lualib.WithReauthorization(ctx, st.engine.logAuthLoop)
 	}
 	answers := hook.NewAnswers(s)
-	q := question{about: about{client: s.Client.Key}, slot: slotOf(authOnSubscribe, s.Client), record: s.Record}
+	q := question{client: s.Client.Key, slot: slotOf(authOnSubscribe, s.Client), record: s.Record}
 	return answers.Result(st.ask(ctx, &q, func(v *schema.Values) { v.OnSubscribe(answers.Request()) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict { return answers.Add(c, a.Subscribe) }))
 }
@@ -161,7 +161,7 @@ func (st stage) AuthOnSubscribe(ctx context.Context, s *hook.Subscribe) (hook.Ve
 // OnUnsubscribe implements hook.OnUnsubscribe.
 func (h *Hooks) OnUnsubscribe(ctx context.Context, u *hook.Unsubscribe) (hook.Verdict, []string) {
 	answers := hook.NewAnswers(u)
-	q := question{about: about{client: u.Client.Key}, slot: slotOf(onUnsubscribe, u.Client)}
+	q := question{client: u.Client.Key, slot: slotOf(onUnsubscribe, u.Client)}
 	return answers.Result(h.stage().ask(ctx, &q, func(v *schema.Values) { v.OnUnsubscribe(answers.Request()) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict { return answers.Add(c, a.Filters) }))
 }
@@ -169,7 +169,7 @@ func (h *Hooks) OnUnsubscribe(ctx context.Context, u *hook.Unsubscribe) (hook.Ve
 // OnDeliver implements hook.OnDeliver.
 func (h *Hooks) OnDeliver(ctx context.Context, d *hook.Deliver) (hook.Verdict, *hook.DeliverResult) {
 	answers := hook.NewAnswers(d)
-	q := question{about: about{client: d.Client.Key, topic: d.Message.Topic, waiter: d.Client, large: len(d.Message.Payload) > largePayload},
+	q := question{client: d.Client.Key, topic: d.Message.Topic, waiter: d.Client, large: len(d.Message.Payload) > largePayload,
 		slot: slotOf(onDeliver, d.Client)}
 	v := h.stage().ask(h.messageContext(ctx, d.Message), &q, func(v *schema.Values) { v.OnDeliver(answers.Request()) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict {
@@ -184,7 +184,7 @@ func (h *Hooks) OnDeliver(ctx context.Context, d *hook.Deliver) (hook.Verdict, *
 
 // OnSink implements hook.OnSink.
 func (h *Hooks) OnSink(ctx context.Context, s *hook.Sink) (v hook.Verdict, r *hook.SinkResult) {
-	q := question{about: about{client: mqtt.SessionKey{Mountpoint: s.Message.Mountpoint, ClientID: s.Message.Publisher.ClientID}}, slot: onSink}
+	q := question{client: mqtt.SessionKey{Mountpoint: s.Message.Mountpoint, ClientID: s.Message.Publisher.ClientID}, slot: onSink}
 	v = h.stage().ask(h.messageContext(ctx, s.Message), &q, func(v *schema.Values) { v.OnSink(s) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict {
 			r = a.Sink
@@ -199,7 +199,7 @@ func (h *Hooks) OnAuth(ctx context.Context, step *hook.Auth) (hook.Verdict, *hoo
 }
 
 func (st stage) OnAuth(ctx context.Context, step *hook.Auth) (v hook.Verdict, r *hook.AuthResult) {
-	q := question{about: about{client: step.Client.Key, waiter: step.Client}, slot: onAuth + m5, secret: step.Data}
+	q := question{client: step.Client.Key, waiter: step.Client, slot: onAuth + m5, secret: step.Data}
 	v = st.ask(lualib.WithClient(ctx, step.Client), &q, func(v *schema.Values) { v.OnAuth(step) },
 		func(c hook.Call, a *schema.Answer) hook.Verdict {
 			r = a.Auth

@@ -369,9 +369,8 @@ func (e *Engine) reportLocked(s *Script, err error) {
 	}
 	e.deps.Alarms.Raise(AlarmFailed, s.name, text)
 	attrs := []any{"script", s.path, "setting", e.cfg.Load().settingFor(s.path), "err", text}
-	var syntax *sandbox.SyntaxError
 	var inLua *sandbox.ScriptError
-	if errors.As(err, &syntax) {
+	if syntax, ok := errors.AsType[*sandbox.SyntaxError](err); ok {
 		attrs = []any{"script", s.path, "at", fmt.Sprintf("%s:%d", syntax.File, syntax.Line), "problem", syntax.Problem}
 		if syntax.Remedy != "" {
 			attrs = append(attrs, "remedy", syntax.Remedy)

@@ -173,7 +173,7 @@ func (a *agreement) publish() error {
 		code = p.Code
 	case *packet.Pubrec:
 		if code = p.Code; !code.IsError() {
-			c.send(&packet.Pubrel{Ack: packet.Ack{PacketID: 7}})
+			c.send(&packet.Pubrel{PacketID: 7})
 			c.next()
 		}
 	}

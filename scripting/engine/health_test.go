@@ -72,7 +72,7 @@ func TestFailing(t *testing.T) {
 // alarm.
 func TestFailing_Quiet(t *testing.T) {
 	list := &alarm.List{}
-	v := &version{engine: &Engine{core: core{deps: Deps{Alarms: list}}}, name: "a.lua"}
+	v := &version{engine: &Engine{deps: Deps{Alarms: list}}, name: "a.lua"}
 	now := time.Unix(1e9, 0)
 	for range alarmThreshold {
 		v.recordFailure(authOnRegister, now, errors.New("no connection"))
@@ -91,7 +91,7 @@ func TestFailing_Quiet(t *testing.T) {
 func TestFailing_Hope(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		list := &alarm.List{}
-		v := &version{engine: &Engine{core: core{deps: Deps{Alarms: list}}}, name: "a.lua"}
+		v := &version{engine: &Engine{deps: Deps{Alarms: list}}, name: "a.lua"}
 		fail := func() { v.recordFailure(authOnRegister, time.Now(), errors.New("no connection")) }
 		for range alarmThreshold {
 			fail()

@@ -72,7 +72,7 @@ func (p *Port) Reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p.restart && !s.halted {
-		s.scheduleLocked(&Timer{Schedule: Schedule{Delay: restartDelay}, ID: lastID.Add(1), Restart: true})
+		s.scheduleLocked(&Timer{Delay: restartDelay, ID: lastID.Add(1), Restart: true})
 	}
 	p.restart = false
 }

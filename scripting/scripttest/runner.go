@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -177,9 +178,7 @@ func (r *runner) keepLines() {
 	if r.lines == nil {
 		r.lines = map[string][]int{}
 	}
-	for file, lines := range r.engine.Lines(r.name) {
-		r.lines[file] = lines
-	}
+	maps.Copy(r.lines, r.engine.Lines(r.name))
 }
 
 // call executes an event and returns its result and log lines.

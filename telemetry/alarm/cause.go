@@ -36,7 +36,7 @@ func (a *Alarm) Remedy() string { return a.Name.Entry().Remedy }
 func (a *Alarm) CommandLine(program string) string {
 	words := a.Command
 	if words == nil {
-		for _, w := range strings.Fields(a.Name.Entry().Command) {
+		for w := range strings.FieldsSeq(a.Name.Entry().Command) {
 			words = append(words, strings.ReplaceAll(w, "SUBJECT", a.Subject))
 		}
 	}

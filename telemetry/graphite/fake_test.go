@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"strings"
 	"sync"
@@ -186,9 +187,7 @@ func (f *fake) times(name string) map[int64]string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	all := map[int64]string{}
-	for at, v := range f.got[name] {
-		all[at] = v
-	}
+	maps.Copy(all, f.got[name])
 	return all
 }
 

@@ -53,7 +53,7 @@ func TestEntries_NamesAndNumbers(t *testing.T) {
 		}
 		names[e.Name], oids[e.OID] = true, true
 	}
-	for _, want := range strings.Fields(reference52) {
+	for want := range strings.FieldsSeq(reference52) {
 		if !names[want] {
 			t.Errorf("%s is missing", want)
 		}

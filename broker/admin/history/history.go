@@ -96,14 +96,14 @@ func (h *History) take(now time.Time) {
 
 // due reports whether a sample must be kept. kept has the earlier samples that are kept.
 func due(now, at time.Time, kept []sample) bool {
-	for i := len(ages) - 1; i >= 0; i-- {
-		if now.Sub(at) <= ages[i].older {
+	for i, age := range slices.Backward(ages) {
+		if now.Sub(at) <= age.older {
 			continue
 		}
 		if i == len(ages)-1 {
 			return false
 		}
-		return len(kept) == 0 || at.Sub(kept[len(kept)-1].at) >= ages[i].apart-slack
+		return len(kept) == 0 || at.Sub(kept[len(kept)-1].at) >= age.apart-slack
 	}
 	return true
 }

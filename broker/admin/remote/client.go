@@ -89,8 +89,7 @@ func explain(where string, err error) error {
 	case errors.Is(err, fs.ErrPermission):
 		hint = "; run this as the broker's user or a member of its group"
 	}
-	var inner *url.Error
-	if errors.As(err, &inner) {
+	if inner, ok := errors.AsType[*url.Error](err); ok {
 		err = inner.Err
 	}
 	return fmt.Errorf("cannot reach the broker at %s: %w%s", where, err, hint)

@@ -222,7 +222,7 @@ func tokensOf(w http.ResponseWriter, r *http.Request, most int64) ([]string, err
 		return nil, err
 	}
 	var tokens []string
-	for _, s := range strings.Split(strings.TrimPrefix(r.URL.EscapedPath(), "/api/v1/"), "/") {
+	for s := range strings.SplitSeq(strings.TrimPrefix(r.URL.EscapedPath(), "/api/v1/"), "/") {
 		word, err := url.PathUnescape(s)
 		if err != nil {
 			return nil, fmt.Errorf("httpapi: path %q: %w", s, err)

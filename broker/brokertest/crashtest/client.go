@@ -74,7 +74,7 @@ func newPublisher(i int, c *Checker, seed uint64, odds int) *publisher {
 
 func (p *publisher) packet(m *message, dup bool) packet.Packet {
 	if m.released {
-		return &packet.Pubrel{Ack: packet.Ack{PacketID: m.id}}
+		return &packet.Pubrel{PacketID: m.id}
 	}
 	return &packet.Publish{Topic: "crash/" + fmt.Sprint(p.index), QoS: m.q, PacketID: m.id, Dup: dup, Payload: fmt.Appendf(nil, "%d %d %d", p.index, m.q, m.seq)}
 }

@@ -115,7 +115,7 @@ func subscribePacket(a *args) packet.Packet {
 		filter, err := value(w[:i])
 		a.fail(err)
 		f := packet.TopicFilter{Filter: filter}
-		for _, o := range strings.Split(w[i+1:], ",") {
+		for o := range strings.SplitSeq(w[i+1:], ",") {
 			a.fail(option(&f, o))
 		}
 		p.Topics = append(p.Topics, f)

@@ -56,7 +56,7 @@ func Parse(path, text string) (*Script, error) {
 		}
 	}
 	line := 1
-	for _, para := range strings.Split(strings.TrimRight(text, "\n"), "\n\n") {
+	for para := range strings.SplitSeq(strings.TrimRight(text, "\n"), "\n\n") {
 		if err := s.paragraph(para, line); err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", path, line, err)
 		}
@@ -113,7 +113,7 @@ func (s *Script) directives(lines []string) error {
 		switch word {
 		case "versions":
 			s.Versions = nil
-			for _, name := range strings.Fields(rest) {
+			for name := range strings.FieldsSeq(rest) {
 				v, known := versions[name]
 				if !known {
 					return fmt.Errorf("no version %q", name)

@@ -94,16 +94,16 @@ func Answer(p packet.Packet) packet.Packet {
 	case *packet.Publish:
 		switch p.QoS {
 		case mqtt.AtLeastOnce:
-			return &packet.Puback{Ack: packet.Ack{PacketID: p.PacketID}}
+			return &packet.Puback{PacketID: p.PacketID}
 		case mqtt.ExactlyOnce:
-			return &packet.Pubrec{Ack: packet.Ack{PacketID: p.PacketID}}
+			return &packet.Pubrec{PacketID: p.PacketID}
 		}
 	case *packet.Pubrec:
 		if !p.Code.IsError() {
-			return &packet.Pubrel{Ack: packet.Ack{PacketID: p.PacketID}}
+			return &packet.Pubrel{PacketID: p.PacketID}
 		}
 	case *packet.Pubrel:
-		return &packet.Pubcomp{Ack: packet.Ack{PacketID: p.PacketID}}
+		return &packet.Pubcomp{PacketID: p.PacketID}
 	}
 	return nil
 }

@@ -101,7 +101,7 @@ func TestAnswer(t *testing.T) {
 	if p = client.Answer(p); p != nil {
 		t.Errorf("PUBCOMP was answered with %v", p.Type())
 	}
-	refused := &packet.Pubrec{Ack: packet.Ack{PacketID: 1, Code: mqtt.QuotaExceeded}}
+	refused := &packet.Pubrec{PacketID: 1, Code: mqtt.QuotaExceeded}
 	if p := client.Answer(refused); p != nil {
 		t.Errorf("a refusal was answered with %v", p.Type())
 	}

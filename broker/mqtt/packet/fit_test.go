@@ -39,7 +39,7 @@ func TestFit(t *testing.T) {
 
 // TestReadable: what a plugin says reaches the client as text that it can decode.
 func TestReadable(t *testing.T) {
-	p := Puback{Ack: Ack{PacketID: 1, ReasonString: "a\x00b\xffc", UserProperties: []mqtt.UserProperty{{Key: "\xc0", Value: "\x00"}}}}
+	p := Puback{PacketID: 1, ReasonString: "a\x00b\xffc", UserProperties: []mqtt.UserProperty{{Key: "\xc0", Value: "\x00"}}}
 	d := Decoder{Version: mqtt.V5}
 	got, _, err := d.Decode(p.Append(nil, mqtt.V5))
 	if err != nil {

@@ -113,7 +113,7 @@ func parseRecord(key, value string) *ban {
 	if len(parts) != 4 || !slices.Contains(kinds, parts[0]) {
 		return nil
 	}
-	b := &ban{target: target{kind: parts[0], value: parts[1]}}
+	b := &ban{kind: parts[0], value: parts[1]}
 	if parts[2] != "*" {
 		b.mountpoint, b.scoped = strings.TrimPrefix(parts[2], "="), true
 	}
@@ -205,7 +205,7 @@ func parseBan(now time.Time, args map[string]string, source string) (*ban, error
 	if err != nil {
 		return nil, err
 	}
-	b := &ban{target: t, details: details{Since: now.Unix(), Source: source, Reason: args["reason"]}}
+	b := &ban{target: t, Since: now.Unix(), Source: source, Reason: args["reason"]}
 	if len(b.Reason) > maxReason || !utf8.ValidString(b.Reason) || strings.ContainsFunc(b.Reason, unicode.IsControl) {
 		return nil, fmt.Errorf("reason: want one line of at most %d bytes", maxReason)
 	}

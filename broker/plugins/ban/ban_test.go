@@ -300,7 +300,7 @@ func TestShow_SearchAndLimit(t *testing.T) {
 	}
 	var list []*ban
 	for _, since := range []int64{3, 9, 1, 7, 8, 2} {
-		list = append(list, &ban{details: details{Since: since}})
+		list = append(list, &ban{Since: since})
 	}
 	if top := newest(list, 3); len(top) != 3 || top[0].Since != 9 || top[1].Since != 8 || top[2].Since != 7 {
 		t.Errorf("got %v", top)

@@ -83,9 +83,9 @@ func (r *running) OnRegister(c *hook.Client, _ *hook.Properties) {
 	if memory.Reserve(max(least, int64(automaticBytes+len(c.Key.ClientID)+len(c.Username)))) != nil {
 		return
 	}
-	b := &ban{memory: memory, target: target{kind: byClientID, value: c.Key.ClientID, scoped: true, mountpoint: c.Key.Mountpoint}, user: c.Username,
-		until: endAfter(now, cfg.Duration), details: details{Since: now.Unix(), Source: fromFlapping,
-			Reason: fmt.Sprintf("connected more than %d times within %s", cfg.MaxConnects, cfg.Window)}}
+	b := &ban{memory: memory, kind: byClientID, value: c.Key.ClientID, scoped: true, mountpoint: c.Key.Mountpoint, user: c.Username,
+		until: endAfter(now, cfg.Duration), Since: now.Unix(), Source: fromFlapping,
+		Reason: fmt.Sprintf("connected more than %d times within %s", cfg.MaxConnects, cfg.Window)}
 	r.bans.add(b)
 	r.metrics.flapping.Inc(1)
 	r.host.Log.Warn("flapping client banned", "client_id", c.Key.ClientID, "mountpoint", c.Key.Mountpoint, "user", c.Username,

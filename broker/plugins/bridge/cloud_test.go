@@ -123,11 +123,11 @@ func (f *fussy) answer(p packet.Packet) (answer packet.Packet, open bool) {
 			f.messages = append(f.messages, fmt.Sprintf("%s=%d", p.Topic, len(p.Payload)))
 		}
 		if p.QoS == mqtt.ExactlyOnce {
-			return &packet.Pubrec{Ack: packet.Ack{PacketID: p.PacketID, Code: code}}, true
+			return &packet.Pubrec{PacketID: p.PacketID, Code: code}, true
 		}
-		return &packet.Puback{Ack: packet.Ack{PacketID: p.PacketID, Code: code}}, true
+		return &packet.Puback{PacketID: p.PacketID, Code: code}, true
 	case *packet.Pubrel:
-		return &packet.Pubcomp{Ack: packet.Ack{PacketID: p.PacketID}}, true
+		return &packet.Pubcomp{PacketID: p.PacketID}, true
 	case *packet.Pingreq:
 		return &packet.Pingresp{}, true
 	}

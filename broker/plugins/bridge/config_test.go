@@ -110,7 +110,7 @@ func TestBridge_TLS(t *testing.T) {
 		"insecure=on": "certificate required",
 	} {
 		p := &plugin{t: t, set: []string{"bridge.ssl.br=" + remote.Addrs["ssl.x"], "bridge.ssl.br.topic.1=* out 1"}}
-		for _, o := range strings.Fields(options) {
+		for o := range strings.FieldsSeq(options) {
 			p.set = append(p.set, "bridge.ssl.br."+o)
 		}
 		local := startWith(t, brokertest.Options{}, p)

@@ -84,7 +84,7 @@ func (r *relay) publishLocal(p *packet.Publish) error {
 	if p.QoS == mqtt.ExactlyOnce && !p.Dup {
 		// A new message. If the local session knows its identifier, that is from a session
 		// which the remote broker has lost.
-		r.local.send(&packet.Pubrel{Ack: packet.Ack{PacketID: p.PacketID}})
+		r.local.send(&packet.Pubrel{PacketID: p.PacketID})
 	}
 	r.recordEcho(q.Topic, q.Payload, time.Now())
 	r.acks.forwarded(p)

@@ -143,7 +143,7 @@ func (im *importer) page() (n int, err error) {
 				}
 			}
 			delete(im.received, p.PacketID)
-			acks = append(acks, &packet.Pubcomp{Ack: packet.Ack{PacketID: p.PacketID}})
+			acks = append(acks, &packet.Pubcomp{PacketID: p.PacketID})
 		}
 	}
 	if len(page) > 0 {

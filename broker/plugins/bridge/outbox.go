@@ -243,7 +243,7 @@ func (o *outbox) flush(now time.Time) error {
 		return err
 	}
 	for _, it := range o.releases {
-		o.link.send(&packet.Pubrel{Ack: packet.Ack{PacketID: it.id}})
+		o.link.send(&packet.Pubrel{PacketID: it.id})
 	}
 	o.releases = o.releases[:0]
 	for _, it := range batch {
@@ -363,7 +363,7 @@ func (o *outbox) publish(it *item, now time.Time) packet.Publish {
 
 func (o *outbox) transmit(it *item, now time.Time) {
 	if it.phase == received {
-		o.link.send(&packet.Pubrel{Ack: packet.Ack{PacketID: it.id}})
+		o.link.send(&packet.Pubrel{PacketID: it.id})
 		return
 	}
 	p := o.publish(it, now)

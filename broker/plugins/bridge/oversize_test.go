@@ -38,7 +38,7 @@ func TestWire_SkipsOversizedPublish(t *testing.T) {
 func TestWire_LargeAcknowledgement(t *testing.T) {
 	here, there := net.Pipe()
 	defer here.Close()
-	ack := packet.Puback{Ack: packet.Ack{PacketID: 1, UserProperties: make([]mqtt.UserProperty, 20_000)}}
+	ack := packet.Puback{PacketID: 1, UserProperties: make([]mqtt.UserProperty, 20_000)}
 	go func() { _, _ = there.Write(ack.Append(nil, mqtt.V5)) }()
 	w := newWire(here, mqtt.V5)
 	w.maxPacket = 2 << 20

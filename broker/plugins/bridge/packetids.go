@@ -105,7 +105,7 @@ func (p *packetIDs) allocate(it *item, send func(packet.Packet)) bool {
 	}
 	for _, id := range unknown {
 		p.releasing[id] = true
-		send(&packet.Pubrel{Ack: packet.Ack{PacketID: id}})
+		send(&packet.Pubrel{PacketID: id})
 	}
 	return false
 }

@@ -298,7 +298,7 @@ func (r *relay) fromLocal(p packet.Packet) error {
 		delete(r.released, p.PacketID)
 		r.mu.Unlock()
 		if asked {
-			r.remote.send(&packet.Pubcomp{Ack: packet.Ack{PacketID: p.PacketID}})
+			r.remote.send(&packet.Pubcomp{PacketID: p.PacketID})
 		}
 	case *packet.Disconnect:
 		return errors.New("it closed the connection: " + withReason(p.Code, p.ReasonString))

@@ -20,7 +20,7 @@ import (
 func testBridge(clientID string) *bridge {
 	s := &Bridges{log: slog.New(slog.DiscardHandler), alarms: new(alarm.List), timing: Timing{}.withDefaults(), brokerID: "here",
 		nodes: func() []*broker.Node { return nil }}
-	b := s.newBridge(Spec{Name: "br", Options: Options{ClientID: clientID}})
+	b := s.newBridge(Spec{Name: "br", ClientID: clientID})
 	s.list.Store(&[]*bridge{b})
 	return b
 }

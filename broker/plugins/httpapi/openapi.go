@@ -22,9 +22,7 @@ func (a api) openAPI() object {
 	for _, c := range a.Registry.Commands() {
 		paths["/api/v1/"+strings.ReplaceAll(c.Path, " ", "/")] = operations(c)
 	}
-	for path, p := range fixedPaths {
-		paths[path] = p
-	}
+	maps.Copy(paths, fixedPaths)
 	return object{
 		"openapi": "3.0.3",
 		"info": object{"title": "LuneMQ", "version": a.Version, "description": "Admin commands and health of a broker. Send requests that change state as POST. " +

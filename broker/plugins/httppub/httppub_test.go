@@ -63,7 +63,7 @@ func TestHTTPPublish(t *testing.T) {
 			t.Errorf("%s: got %q after %s, want %q", x.name, got, x.answer.Body, x.want)
 		}
 		if p.QoS > 0 {
-			sub.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID}})
+			sub.Send(&packet.Puback{PacketID: p.PacketID})
 		}
 	}
 	sub.Quiet()
@@ -80,9 +80,9 @@ func TestHTTPPublish(t *testing.T) {
 func TestHTTPPublish_Limits(t *testing.T) {
 	b := brokertest.Start(t, brokertest.Options{ACL: "topic #\n", Set: []string{"max_message_size=100", "max_qos=1", "retain_available=off"}})
 	for query, want := range map[string]string{
-		"topic=t&qos=2":              "max_qos is 1",
-		"topic=t&retain=true":        "retain_available is off",
-		"topic=t&response_topic=%23": "response topic",
+		"topic=t&qos=2":                                      "max_qos is 1",
+		"topic=t&retain=true":                                "retain_available is off",
+		"topic=t&response_topic=%23":                         "response topic",
 		"topic=t&content_type=" + strings.Repeat("x", 65536): "content_type has more than 65535 bytes",
 		"topic=" + strings.Repeat("t", 100):                  "too large: 106 bytes as a PUBLISH, the limit is 100",
 		"topic=" + strings.Repeat("t", 94):                   `"result":"ok"`,

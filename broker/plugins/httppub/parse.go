@@ -122,8 +122,7 @@ func readJSON(r *http.Request, body []byte, fields map[string]string, props *pac
 			return err
 		}
 		text := err.Error()
-		var other *json.UnmarshalTypeError
-		if errors.As(err, &other) { // its text contains names of Go types
+		if other, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its text contains names of Go types
 			text = "got a value of type " + other.Value
 		}
 		return refuse(http.StatusBadRequest, "the body is not a JSON object: "+text)

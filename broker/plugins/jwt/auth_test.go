@@ -348,7 +348,7 @@ func TestVerify_WorkIsBounded(t *testing.T) {
 }
 
 func TestRoles_KeepNoMoreThanIsCharged(t *testing.T) {
-	p := &provider{Provider: Provider{RolesClaim: "roles"}}
+	p := &provider{RolesClaim: "roles"}
 	g, r := p.grants(&subject{claims: claims{"roles": slices.Repeat([]any{"a"}, 1000)}})
 	if r != nil || len(g.Roles) != 1 || cap(g.Roles) > 2 {
 		t.Errorf("%v; room for %d roles", r, cap(g.Roles))

@@ -155,7 +155,7 @@ func TestKeyCache(t *testing.T) {
 		cache.loaded = func(_, _ *keySet, _ error) {}
 		cache.saved = must(parseJWKS(setOf(jwkOf("old", signers["old"]))))
 		go cache.run(t.Context())
-		p := &provider{name: "idp", cache: cache, Provider: Provider{Timeout: time.Second}}
+		p := &provider{name: "idp", cache: cache, Timeout: time.Second}
 		expect := func(when, id, want string) {
 			t.Helper()
 			got, x := "valid", parseToken([]byte(sign("EdDSA", id, signers[id], "{}")))

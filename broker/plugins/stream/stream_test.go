@@ -231,7 +231,7 @@ func TestRulesOnTopicsHold(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.Set("acl.acl_file=" + file)
-		c.Send(&packet.Puback{Ack: packet.Ack{PacketID: sent.PacketID}})
+		c.Send(&packet.Puback{PacketID: sent.PacketID})
 		publish(t, connect(b, "pub"), "b/1=new")
 		expect(t, c, "b/1=new")
 	})
@@ -301,7 +301,7 @@ func TestSlowReaderIsOvertaken(t *testing.T) {
 	brokertest.Eventually(t, func() bool {
 		return metricValue(b, "stream_messages")+metricValue(b, "stream_evicted") == last+1 && metricValue(b, "stream_bytes") <= 20<<10
 	})
-	c.Send(&packet.Puback{Ack: packet.Ack{PacketID: first.PacketID}})
+	c.Send(&packet.Puback{PacketID: first.PacketID})
 	got := 0
 	for n := 0; n < last; got++ {
 		next, _ := strconv.Atoi(strings.TrimSpace(string(c.Take().Payload)))

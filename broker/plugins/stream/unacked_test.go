@@ -28,7 +28,7 @@ func visit(t *testing.T, b *brokertest.Broker, payloads []string, acknowledges f
 			t.Fatalf("got %s, want %s", got, want)
 		}
 		if acknowledges(i) {
-			acks = append(acks, &packet.Puback{Ack: packet.Ack{PacketID: m.PacketID}})
+			acks = append(acks, &packet.Puback{PacketID: m.PacketID})
 		} else {
 			left = append(left, want)
 		}

@@ -149,7 +149,7 @@ func TestDiskMargin_UnreleasedMessages(t *testing.T) {
 		if limited && accepted != 32 || !limited && accepted != 100 {
 			t.Errorf("%d are accepted", accepted)
 		}
-		c.Send(&packet.Pubrel{Ack: packet.Ack{PacketID: 1}})
+		c.Send(&packet.Pubrel{PacketID: 1})
 		brokertest.Await[*packet.Pubcomp](c)
 		if code := c.Publish(packet.Publish{Topic: "a", QoS: mqtt.ExactlyOnce, PacketID: 1}); code.IsError() {
 			t.Errorf("after a release: %v", code)

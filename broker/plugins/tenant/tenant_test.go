@@ -200,7 +200,7 @@ func TestQueuedBytes(t *testing.T) {
 		}
 		a, _ := b.Connect(persistent("a"))
 		for range 3 {
-			a.Send(&packet.Puback{Ack: packet.Ack{PacketID: a.Take().PacketID}})
+			a.Send(&packet.Puback{PacketID: a.Take().PacketID})
 		}
 		expectMetric(t, b, "tenant_sessions", 3)
 		publish("b", 3)

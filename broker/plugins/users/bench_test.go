@@ -29,7 +29,7 @@ func addDevices(r *rig, from, to int) float64 {
 		return float64(m.HeapAlloc)
 	}
 	verifier, _ := newVerifier("secret", minIterations)
-	u, before := &user{credentials: credentials{hash: argon2Hash, scram: verifier}, Roles: refsTo([]string{"device"})}, heap()
+	u, before := &user{hash: argon2Hash, scram: verifier, Roles: refsTo([]string{"device"})}, heap()
 	_, err := r.plugin.update(r.t.Context(), "", func(e editor) (err error) {
 		for i := from; i < to && err == nil; i++ {
 			err = e.putUser(deviceName(i), u)

@@ -104,7 +104,7 @@ func (x *emqxACL) addRule(term any) error {
 	case !isList:
 		return errors.New("want a list of topics")
 	}
-	r := &role{Only: &who, texts: texts{Description: new("from acl.conf, for " + who.String())}}
+	r := &role{Only: &who, Description: new("from acl.conf, for " + who.String())}
 	for _, topic := range topics {
 		rules, err := x.rules(access, topic)
 		err = x.skipAllow(err, "the allow rule is imported without this topic")

@@ -141,7 +141,7 @@ func (x emqxUsers) add(line int, field func(name string) string) error {
 	if err != nil {
 		return fmt.Errorf("user %q: %w", name, err)
 	}
-	u := &user{credentials: credentials{hash: hash, Proof: ownProof(rand.Uint64())}}
+	u := &user{hash: hash, Proof: ownProof(rand.Uint64())}
 	if x.byClientID {
 		u.ClientID = name
 	}

@@ -182,7 +182,7 @@ func readPasswords(path, text string) (*imported, error) {
 		if err := errors.Join(checkName(name), checkGivenHash(hash)); err != nil {
 			return nil, x.errorOf(kindUser, name, fmt.Errorf("user %q: %w", name, err))
 		}
-		x.users[name] = &user{credentials: credentials{hash: hash}, Inherits: passwordFile}
+		x.users[name] = &user{hash: hash, Inherits: passwordFile}
 	}
 	x.merge = func(stored, given *user) (replaces bool) {
 		stored.Inherits = given.Inherits

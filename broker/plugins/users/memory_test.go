@@ -53,7 +53,7 @@ func TestDiskMargin_RefusesOnlyALargeTenant(t *testing.T) {
 func TestLargeUser_IsRefusedButCanBeDisabled(t *testing.T) {
 	r := start(t, brokertest.Options{})
 	put := func(size int, disabled bool) error {
-		u := &user{Generation: 1, texts: texts{Description: new("")}}
+		u := &user{Generation: 1, Description: new("")}
 		*u.Description = strings.Repeat("x", size-len(u.encode()))
 		u.Disabled = disabled
 		_, err := r.plugin.update(t.Context(), "acme", func(e editor) error { return e.putUser("ann", u) })

@@ -48,7 +48,7 @@ func parseVerifier(text string) (keys scram.StoredCredentials, ok bool) {
 	if iterations <= 0 || len(raw) != saltSize+2*sha256.Size {
 		return keys, false
 	}
-	return scram.StoredCredentials{KeyFactors: scram.KeyFactors{Salt: string(raw[:saltSize]), Iters: iterations},
+	return scram.StoredCredentials{Salt: string(raw[:saltSize]), Iters: iterations,
 		StoredKey: raw[saltSize:][:sha256.Size], ServerKey: raw[saltSize+sha256.Size:]}, true
 }
 
@@ -59,7 +59,7 @@ func (s *snapshot) decoy(mountpoint, name string, iterations int) scram.StoredCr
 	mac := hmac.New(sha256.New, []byte(secret))
 	mac.Write([]byte(kindUser.key(mountpoint, name)))
 	none := make([]byte, sha256.Size)
-	return scram.StoredCredentials{KeyFactors: scram.KeyFactors{Salt: string(mac.Sum(nil)[:saltSize]), Iters: max(iterations, minIterations)},
+	return scram.StoredCredentials{Salt: string(mac.Sum(nil)[:saltSize]), Iters: max(iterations, minIterations),
 		StoredKey: none, ServerKey: none}
 }
 

@@ -41,8 +41,7 @@ func readAnswer(body []byte, vernemq bool) (*answer, error) {
 		if errors.Is(err, io.EOF) {
 			return nil, errors.New("the response is empty")
 		}
-		var other *json.UnmarshalTypeError
-		if errors.As(err, &other) { // its text names Go types
+		if other, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its text names Go types
 			return nil, fmt.Errorf("the response is not a JSON object: its type is %s", other.Value)
 		}
 		return nil, fmt.Errorf("the response is not a JSON object: %w", err)

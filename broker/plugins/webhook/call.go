@@ -140,8 +140,7 @@ func (e *statusError) Error() string {
 
 // plain removes the method and the URL from an error, and adds the setting that may help.
 func plain(err error) error {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
 	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {

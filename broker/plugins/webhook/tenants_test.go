@@ -123,7 +123,7 @@ func TestNotificationBytes_CoverTheRequest(t *testing.T) {
 	for _, base64 := range []bool{false, true} {
 		var v schema.Values
 		fill(&v)
-		to, f := &target{Webhook: Webhook{Hook: "on_publish", Base64: base64}}, arguments("on_publish", &v)
+		to, f := &target{Hook: "on_publish", Base64: base64}, arguments("on_publish", &v)
 		f.payload(&to.Webhook, &v)
 		if charge, body := to.notificationBytes(fill, m), len(f.body()); charge < int64(len(m.Payload)+2*body) {
 			t.Errorf("base64 %v: %d bytes are charged for a body of %d", base64, charge, body)

@@ -82,7 +82,7 @@ func (r *rig) receive(w *brokertest.Client, payloads string) (jobs []*packet.Pub
 
 func ack(w *brokertest.Client, code mqtt.ReasonCode, jobs ...*packet.Publish) {
 	for _, m := range jobs {
-		w.Send(&packet.Puback{Ack: packet.Ack{PacketID: m.PacketID, Code: code}})
+		w.Send(&packet.Puback{PacketID: m.PacketID, Code: code})
 	}
 }
 

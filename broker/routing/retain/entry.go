@@ -64,11 +64,11 @@ func (s *origins) of(m *mqtt.Message, round uint64) *origin {
 		if foreign {
 			f.properties.mountpoint = m.Publisher.Mountpoint
 		}
-		return keep(f)
+		return new(f)
 	}
 	place := &s.last[maphash.String(s.seed, f.client)%uint64(len(s.last))]
 	if *place == nil || **place != f {
-		*place = keep(f)
+		*place = new(f)
 	}
 	return *place
 }
@@ -77,8 +77,6 @@ func (s *origins) of(m *mqtt.Message, round uint64) *origin {
 func needsProperties(m *mqtt.Message) bool {
 	return len(m.Properties) > 0 || !m.Expires.IsZero() || m.Publisher.Mountpoint != m.Mountpoint || m.ExcessNameBytes() > 0
 }
-
-func keep(f origin) *origin { return &f }
 
 // entryOf returns the entry of m.
 func entryOf(m *mqtt.Message, f *origin) entry {

@@ -25,8 +25,8 @@ func compare(a, b string) int {
 }
 
 func firstLevel(s string) string {
-	if i := strings.IndexByte(s, '/'); i >= 0 {
-		return s[:i]
+	if before, _, ok := strings.Cut(s, "/"); ok {
+		return before
 	}
 	return s
 }

@@ -100,8 +100,8 @@ func (r *Registry) addToBacklog(it mqtt.Queued, payer mqtt.Principal, b *store.B
 
 // openSegment creates the segment that takes a group's new messages. Called with groupBacklogs.mu held.
 func (r *Registry) openSegment(key backlogKey) *segment {
-	s := &segment{endedBacklog: endedBacklog{Session: mqtt.SessionKey{Mountpoint: key.payer.Identity().Mountpoint}, OfGroup: true, payer: key.payer,
-		Backlog: session.Backlog{Messages: math.MaxInt32, Before: math.MaxUint64, Shared: true}}}
+	s := &segment{Session: mqtt.SessionKey{Mountpoint: key.payer.Identity().Mountpoint}, OfGroup: true, payer: key.payer,
+		Backlog: session.Backlog{Messages: math.MaxInt32, Before: math.MaxUint64, Shared: true}}
 	r.addEnded(&s.endedBacklog)
 	r.chargeEnded(&s.endedBacklog)
 	if r.backlogs.open == nil {

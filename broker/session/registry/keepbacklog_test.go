@@ -19,7 +19,7 @@ func TestKeepBacklog(t *testing.T) {
 	var kept StoredQueue
 	for range 5 {
 		kept.Last++
-		kept.Entries = append(kept.Entries, store.Entry{Queued: mqtt.Queued{Number: kept.Last, Message: m, Delivery: d}})
+		kept.Entries = append(kept.Entries, store.Entry{Number: kept.Last, Message: m, Delivery: d})
 	}
 	c, _ := r.locked(key)
 	c.restore(time.Now(), &store.Session{Key: key, Expiry: store.Forever, Offline: time.Now()}, kept, limits)

@@ -28,7 +28,7 @@ func TestRead_Sent(t *testing.T) {
 		read := func(f func(store.Entry) bool) ([]uint16, error) {
 			for n := 1; n <= all; n++ {
 				reached = n
-				e := store.Entry{Queued: mqtt.Queued{Number: uint64(n), Message: &mqtt.Message{Payload: []byte("x")}}}
+				e := store.Entry{Number: uint64(n), Message: &mqtt.Message{Payload: []byte("x")}}
 				if n == c.last {
 					e.PacketID = uint16(n)
 				}
@@ -59,8 +59,8 @@ func TestRead_SentBeyondTheBudget(t *testing.T) {
 	sizes := []int{1000, 5000, 10, 5000}
 	read := func(f func(store.Entry) bool) ([]uint16, error) {
 		for i, size := range sizes {
-			e := store.Entry{Queued: mqtt.Queued{Number: uint64(i + 1), Message: &mqtt.Message{Payload: make([]byte, size)},
-				Delivery: mqtt.Delivery{QoS: mqtt.AtLeastOnce}}}
+			e := store.Entry{Number: uint64(i + 1), Message: &mqtt.Message{Payload: make([]byte, size)},
+				Delivery: mqtt.Delivery{QoS: mqtt.AtLeastOnce}}
 			if i == len(sizes)-1 {
 				e.PacketID = 2 // which the second would have
 			}
@@ -108,7 +108,7 @@ func TestRestore_StoresInferredIdentifiers(t *testing.T) {
 	log := &assignLog{Store: r.Store}
 	r.Store = log
 	entry := func(number uint64, qos mqtt.QoS, id uint16) store.Entry {
-		return store.Entry{Queued: mqtt.Queued{Number: number, Message: new(mqtt.Message), Delivery: mqtt.Delivery{QoS: qos}}, PacketID: id}
+		return store.Entry{Number: number, Message: new(mqtt.Message), Delivery: mqtt.Delivery{QoS: qos}, PacketID: id}
 	}
 	r.Restore(time.Now(), &store.Session{Key: mqtt.SessionKey{ClientID: "c"}, Expiry: store.Forever},
 		StoredQueue{Entries: []store.Entry{entry(1, 1, 0), entry(2, 2, 2), entry(3, 1, 0)}, Sent: 2, sentBelow: 2, Last: 3}, queue.Limits{Messages: -1})
@@ -122,7 +122,7 @@ func TestRead_SpentBudget(t *testing.T) {
 	reads := 0
 	read := func(f func(store.Entry) bool) ([]uint16, error) {
 		reads++
-		f(store.Entry{Queued: mqtt.Queued{Number: 1, Message: &mqtt.Message{Payload: make([]byte, 1000)}, Delivery: mqtt.Delivery{QoS: mqtt.AtLeastOnce}}})
+		f(store.Entry{Number: 1, Message: &mqtt.Message{Payload: make([]byte, 1000)}, Delivery: mqtt.Delivery{QoS: mqtt.AtLeastOnce}})
 		return nil, nil
 	}
 	budget := new(Budget)

@@ -2,6 +2,7 @@ package pebblestore
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -32,10 +33,8 @@ func breakable(kinds ...errorfs.OpKind) (vfs.FS, *vfs.MemFS, *atomic.Bool) {
 	mem := vfs.NewCrashableMem()
 	return injected(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if broken.Load() && strings.HasSuffix(op.Path, ".log") {
-			for _, k := range kinds {
-				if op.Kind == k {
-					return errorfs.ErrInjected
-				}
+			if slices.Contains(kinds, op.Kind) {
+				return errorfs.ErrInjected
 			}
 		}
 		return nil

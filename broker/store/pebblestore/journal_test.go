@@ -105,7 +105,7 @@ func TestJournal_Failure(t *testing.T) {
 			failures := make(chan error, 10)
 			j := openJournal(t, fs, func(err error) { failures <- err })
 			written := 0
-			for n := 0; n < 100_000; n++ {
+			for n := range 100_000 {
 				broken.Store(n >= 10)
 				if err := j.Write([]Change{{Key: fmt.Appendf(nil, "k%06d", n), Value: make([]byte, 100_000)}}); err != nil {
 					break

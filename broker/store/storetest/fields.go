@@ -95,7 +95,7 @@ func fields(x *fixture) {
 	for _, shared := range []bool{false, true} {
 		for i, m := range samples() {
 			for j, d := range deliveries {
-				e := store.Entry{Queued: mqtt.Queued{Number: n, Message: m, Delivery: d}, PacketID: uint16(i * j), Released: i*j == 4}
+				e := store.Entry{Number: n, Message: m, Delivery: d, PacketID: uint16(i * j), Released: i*j == 4}
 				n++
 				ops = append(ops, store.Op{Kind: store.Append, Key: full.Key, Entry: e})
 				if shared {

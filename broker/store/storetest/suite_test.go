@@ -2,6 +2,7 @@ package storetest_test
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -73,8 +74,8 @@ func TestPlantedFaults_Load(t *testing.T) {
 // without removes the last operation of a kind from a batch.
 func without(k store.OpKind) func([]store.Op) []store.Op {
 	return func(ops []store.Op) []store.Op {
-		for i := len(ops) - 1; i >= 0; i-- {
-			if ops[i].Kind == k {
+		for i, op := range slices.Backward(ops) {
+			if op.Kind == k {
 				return append(ops[:i], ops[i+1:]...)
 			}
 		}

@@ -51,7 +51,7 @@ func TestDeclared_IPv6BesideIPv4(t *testing.T) {
 }
 
 func TestTCP_Spec(t *testing.T) {
-	c := TCP{Address: value.Address{Port: 1883}, Client: Client{MaxConnections: 7, Buffers: Buffers{Send: 1}}}
+	c := TCP{Address: value.Address{Port: 1883}, MaxConnections: 7, Buffers: Buffers{Send: 1}}
 	s := c.Spec("default")
 	if s.Name != "tcp.default" || s.Type != "mqtt" || s.Address.Port != 1883 || s.MaxConnections != 7 || s.Buffers.Send != 1 {
 		t.Errorf("got %+v", s)

@@ -32,7 +32,7 @@ func newWebbed(t *testing.T, change func(s *Spec)) *webbed {
 	x := &webbed{t: t, dropped: make(chan error, 100)}
 	x.Listener, x.arrivals = opened(t, "127.0.0.1:0", func(s *Spec) {
 		s.Name, s.Type, s.Timeout = "ws.test", "mqttws", patience
-		s.WebSocket = &WebSocket{Paths: []string{"/mqtt"}, RequestLimits: RequestLimits{Line: 200, Value: 300}, MaxFrame: 1 << 20, Forwarded: Forwarded{NameHeader: "x-ssl-client-cn"}}
+		s.WebSocket = &WebSocket{Paths: []string{"/mqtt"}, Line: 200, Value: 300, MaxFrame: 1 << 20, NameHeader: "x-ssl-client-cn"}
 		s.Events.Dropped = func(_ netip.AddrPort, err error) { x.dropped <- err }
 		if change != nil {
 			change(s)
@@ -375,7 +375,7 @@ func TestNetwork(t *testing.T) {
 
 func TestWebSocket_OverTLS(t *testing.T) {
 	x := newSecured(t, func(s *Spec, _ *certtest.CA) {
-		s.WebSocket = &WebSocket{Paths: []string{"/mqtt"}, RequestLimits: RequestLimits{Line: 200, Value: 200}, MaxFrame: 100}
+		s.WebSocket = &WebSocket{Paths: []string{"/mqtt"}, Line: 200, Value: 200, MaxFrame: 100}
 		s.Identity, s.Timeout = true, patience
 	})
 	d := ws.Dialer{Protocols: []string{"mqtt"}, TLSConfig: x.ca.Client(x.ca.Issue(t, "alice", nil))}

@@ -55,8 +55,7 @@ func (w *wsConn) Read(p []byte) (int, error) {
 		switch {
 		case wrong != nil:
 			w.ended = wrong
-			var r *closeError
-			if errors.As(wrong, &r) {
+			if r, ok := errors.AsType[*closeError](wrong); ok {
 				w.sendClose(r.code, r.text)
 				w.discard()
 			}

@@ -199,13 +199,13 @@ func (r *Receiver) Take(t *testing.T) *packet.Publish {
 		switch p := p.(type) {
 		case *packet.Pubrel:
 			delete(r.Held, p.PacketID)
-			r.Send(&packet.Pubcomp{Ack: packet.Ack{PacketID: p.PacketID}})
+			r.Send(&packet.Pubcomp{PacketID: p.PacketID})
 		case *packet.Publish:
 			switch p.QoS {
 			case mqtt.AtLeastOnce:
-				r.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID}})
+				r.Send(&packet.Puback{PacketID: p.PacketID})
 			case mqtt.ExactlyOnce:
-				r.Send(&packet.Pubrec{Ack: packet.Ack{PacketID: p.PacketID}})
+				r.Send(&packet.Pubrec{PacketID: p.PacketID})
 				if r.Held[p.PacketID] {
 					continue
 				}
@@ -225,7 +225,7 @@ func (r *Receiver) Quiet(t *testing.T) {
 	for {
 		switch p, err := r.Receive(); p := p.(type) {
 		case *packet.Pubrel:
-			r.Send(&packet.Pubcomp{Ack: packet.Ack{PacketID: p.PacketID}})
+			r.Send(&packet.Pubcomp{PacketID: p.PacketID})
 		case *packet.Pingresp:
 			return
 		default:

@@ -302,7 +302,7 @@ func (p *Peer) trim(list []item) {
 	}
 	var b store.Batch
 	for _, x := range list {
-		e := store.Entry{Queued: mqtt.Queued{Number: uint64(x.Seq)}}
+		e := store.Entry{Number: uint64(x.Seq)}
 		b.Add(store.Op{Kind: store.Complete, Lazy: true, Key: p.logs[x.Class], Entry: e})
 	}
 	b.Submit(p.node.Store, p.node.Committed)

@@ -63,7 +63,7 @@ func FuzzWire(f *testing.F) {
 		codec(f, &store.Session{Username: "u", Expiry: time.Hour, Offline: now, Will: will, Subscriptions: []mqtt.Subscription{{ShareName: "g", Filter: "a/+", QoS: 2, ID: 7}}},
 			func(x *store.Session) []byte { return format.AppendSession(nil, x) },
 			whole(func(r *format.Reader) *store.Session { return r.Session(mqtt.SessionKey{}) })),
-		codec(f, store.Entry{Queued: mqtt.Queued{Number: 4, Message: &m, Delivery: mqtt.Delivery{QoS: 2, Share: share, MoreIDs: []uint32{6}}}, PacketID: 5},
+		codec(f, store.Entry{Number: 4, Message: &m, Delivery: mqtt.Delivery{QoS: 2, Share: share, MoreIDs: []uint32{6}}, PacketID: 5},
 			func(x store.Entry) []byte { return format.AppendEntry(nil, &x) }, whole((*format.Reader).Entry)),
 		codec(f, will, func(x *mqtt.Will) []byte { return format.AppendWill(nil, x) }, whole((*format.Reader).Will)),
 		codec(f, &mqtt.Message{QoS: 1, Retain: true, Expires: now, Publisher: m.Publisher, Properties: properties, Payload: m.Payload},

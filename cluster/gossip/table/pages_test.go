@@ -68,7 +68,7 @@ func TestPages(t *testing.T) {
 		}
 		check(r)
 		r.completeBatch()
-		if err := (&local.Node{Parts: local.Parts{Store: st}}).Commit(&r.b); err != nil {
+		if err := (&local.Node{Store: st}).Commit(&r.b); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -49,7 +49,7 @@ func (x *Message) Marshal() []byte { return wire.Marshal(encoded{*x, x.Payload()
 
 // ParseMessage decodes the result of Message.Marshal. The message does not refer to b.
 func ParseMessage(b []byte) (*Message, error) {
-	x := &encoded{Message: Message{Paths: Paths{}}}
+	x := &encoded{Paths: Paths{}}
 	if err := wire.Unmarshal(b, x); err != nil {
 		return nil, err
 	}

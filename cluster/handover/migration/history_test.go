@@ -11,7 +11,7 @@ import (
 // play repeats a history as far as its events are possible, and then has all happen that is due.
 func play(b budget, history []string) *world {
 	w := newWorld(b)
-	for steps := 0; steps < 5000; steps++ {
+	for range 5000 {
 		all := w.events()
 		if w.check(); w.wrong != "" {
 			return w

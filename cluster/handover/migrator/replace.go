@@ -251,7 +251,7 @@ func (w *worker) reclaim(old *table.Ownership) table.Ownership {
 // Called without a lock.
 func (m *Migrator) Salvage(now time.Time, client string, generation gossip.Clock, c migration.Delivery, msg *mqtt.Message,
 	d mqtt.Delivery, b *store.Batch) {
-	p := forwardHeader{Delivery: migration.Delivery{Origin: c.Origin, Number: c.Number}, generation: generation, salvaged: true}
+	p := forwardHeader{Origin: c.Origin, Number: c.Number, generation: generation, salvaged: true}
 	flushAfter(b, m.deliver(now, client, p.of(d), msg, d, b))
 }
 

@@ -161,7 +161,7 @@ func TestCluster_Shared(t *testing.T) {
 					mu.Lock()
 					got[string(m.Payload)]++
 					mu.Unlock()
-					c.Send(&packet.Puback{Ack: packet.Ack{PacketID: m.PacketID}})
+					c.Send(&packet.Puback{PacketID: m.PacketID})
 				}
 			}
 		}()

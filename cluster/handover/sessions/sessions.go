@@ -250,7 +250,7 @@ func (s *Sessions) claim(reg *registration) {
 		s.Node.Metrics.SessionsReplaced.Inc(1)
 	}
 	if c.Node != s.Node.Self || reg.discarded || reg.overrules {
-		c = table.Ownership{Facts: table.Facts{Generation: now, Cleared: c.Fenced()}}
+		c = table.Ownership{Generation: now, Cleared: c.Fenced()}
 	}
 	c.Connected, c.NotPresent, c.User = now, false, n.Owner().Encode()
 	if n.CleanStart {

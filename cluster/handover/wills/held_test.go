@@ -10,7 +10,7 @@ import (
 // TestHeld_Turns: mountpoints take turns, each keeps its order, and one that waits delays no other.
 func TestHeld_Turns(t *testing.T) {
 	var h held
-	for _, name := range strings.Fields("a1 a2 a3 w1 w2 b1 b2") {
+	for name := range strings.FieldsSeq("a1 a2 a3 w1 w2 b1 b2") {
 		h.add(&due{name: name, key: mqtt.SessionKey{Mountpoint: name[:1]}})
 	}
 	expect := func(want, waiting string) {

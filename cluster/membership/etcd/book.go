@@ -54,7 +54,7 @@ func (h *head) knows(m moment) bool {
 // joining has left, and is omitted.
 func merge(id string, a, b *book) *book {
 	out := &book{
-		head:    head{ID: id, Revision: max(a.Revision, b.Revision) + 1, Ancestors: map[string]int64{}},
+		ID: id, Revision: max(a.Revision, b.Revision) + 1, Ancestors: map[string]int64{},
 		Members: map[membership.Node]record{},
 	}
 	for _, x := range []*book{a, b} {

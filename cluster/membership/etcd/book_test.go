@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -25,9 +26,7 @@ func left(b *book, n membership.Node) *book {
 func change(b *book) *book {
 	c := &book{head: b.head, Members: map[membership.Node]record{}}
 	c.Revision++
-	for n, r := range b.Members {
-		c.Members[n] = r
-	}
+	maps.Copy(c.Members, b.Members)
 	return c
 }
 
@@ -41,7 +40,7 @@ func members(b *book) string {
 }
 
 func TestMerge(t *testing.T) {
-	begun := func(id string) *book { return &book{head: head{ID: id}} }
+	begun := func(id string) *book { return &book{ID: id} }
 	empty := &book{}
 	early := joined(joined(joined(begun("x"), 1), 2), 3)
 	late := joined(left(early, 2), 4)
@@ -81,7 +80,7 @@ func TestMerge_Random(t *testing.T) {
 	for seed := range uint64(500) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		truth := map[membership.Node]bool{99: true}
-		book1 := joined(&book{head: head{ID: "0"}}, 99)
+		book1 := joined(&book{ID: "0"}, 99)
 		copies := make([]*book, 4)
 		for i := range copies {
 			copies[i] = book1

@@ -76,7 +76,7 @@ func (d *Directory) Join(ctx context.Context, m membership.Member) error {
 		d.disk.id, d.disk.incarnation = m.ID, 1
 	}
 	d.disk.joined = true
-	b.members[m.ID] = &entry{Member: membership.Member{ID: m.ID, Name: m.Name, Version: m.Version}}
+	b.members[m.ID] = &entry{ID: m.ID, Name: m.Name, Version: m.Version}
 	b.revision++
 	b.publish()
 	return nil

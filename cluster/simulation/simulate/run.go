@@ -79,7 +79,7 @@ func (r runner) once(seed int) (res history.Result) {
 }
 
 func failure(rule history.Rule, text string) history.Failure {
-	return history.Failure{Finding: history.Finding{Rule: rule, Text: text}}
+	return history.Failure{Rule: rule, Text: text}
 }
 
 // firstRule returns the rule of the first failure, or "".

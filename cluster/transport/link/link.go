@@ -93,8 +93,7 @@ func (l *Link) End(err error) {
 	l.once.Do(func() {
 		l.err = err
 		close(l.ended)
-		var r Refusal
-		if errors.As(err, &r) { // the writer sends bye and closes
+		if _, ok := errors.AsType[Refusal](err); ok { // the writer sends bye and closes
 			l.Wake()
 			time.AfterFunc(Beat, func() { _ = l.conn.Close() })
 			return
@@ -284,8 +283,7 @@ func (l *Link) pace(now time.Time) {
 
 // sendBye sends the reason for the end of the link, if that is a Refusal.
 func (l *Link) sendBye(b *Batch) error {
-	var r Refusal
-	if errors.As(l.err, &r) {
+	if r, ok := errors.AsType[Refusal](l.err); ok {
 		b.Add(bye, []byte{byte(r)}, nil)
 		_ = l.flush(b)
 	}

@@ -103,7 +103,7 @@ func (p *pair) Kill() {
 // TestAcceptance_BridgeCrashes: messages that one broker has acknowledged reach subscribers of the
 // other, those of QoS 2 exactly once, although both brokers are killed repeatedly.
 func TestAcceptance_BridgeCrashes(t *testing.T) {
-	p := &pair{victim: victim{t: t, dir: t.TempDir()}, other: victim{t: t, dir: t.TempDir()}, port: e2etest.PortOfFive(t)}
+	p := &pair{t: t, dir: t.TempDir(), other: victim{t: t, dir: t.TempDir()}, port: e2etest.PortOfFive(t)}
 	check, err := crashtest.Run(p, crashtest.Plan{Rounds: 8, Publishers: 2, Subscribers: 2,
 		Min: 200 * time.Millisecond, Max: 1200 * time.Millisecond, Drain: 60 * time.Second, Seed: uint64(time.Now().UnixNano()), CutOdds: 150})
 	if err != nil {

@@ -139,7 +139,7 @@ func TestIntegration_Paho5TLS(t *testing.T) {
 func mqttJS(t *testing.T) func(ctx context.Context, script string, args ...string) *exec.Cmd {
 	t.Helper()
 	dir := t.TempDir()
-	install := exec.Command(e2etest.Tool(t, "npm"), "install", "--no-package-lock", "--no-save", "--no-audit", "--no-fund", "--prefer-offline", "mqtt@5.16.0")
+	install := exec.Command(e2etest.Tool(t, "npm"), "install", "--no-package-lock", "--no-save", "--no-audit", "--no-fund", "--prefer-offline", "mqtt@5.18.1")
 	install.Dir = dir
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("npm: %v\n%s", err, out)

@@ -204,7 +204,7 @@ func TestAcceptance_ClusterQueueMove(t *testing.T) {
 		if string(p.Payload) != fmt.Sprint(i) {
 			t.Fatalf("got %s, want %d", p.Payload, i)
 		}
-		c.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID}})
+		c.Send(&packet.Puback{PacketID: p.PacketID})
 	}
 	c.Quiet()
 }

@@ -130,7 +130,7 @@ func (c *crew) check() (lost, repeats int) {
 // disk. Before that, the same check must notice workers that acknowledge too early, and find no repeat without faults.
 func TestAcceptance_WorkQueueCompletesEveryJob(t *testing.T) {
 	t.Parallel() // it mostly waits
-	start, x := nodeScripts(t, "mqtt@5.16.0"), e2etest.NewCluster(t)
+	start, x := nodeScripts(t, "mqtt@5.18.1"), e2etest.NewCluster(t)
 	x.Replicas, x.Set = 0, []string{"queue.jobs.topic=jobs/+", "queue.jobs.max_attempts=20", withACL(t, "$queue/#")}
 	x.Start(1, 2, 3)
 	x.AwaitConverged()

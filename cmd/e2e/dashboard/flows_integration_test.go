@@ -155,7 +155,7 @@ func retryJob(t *testing.T, s *site) {
 		t.Fatalf("the worker got %v", code)
 	}
 	job := brokertest.Await[*packet.Publish](worker)
-	worker.Send(&packet.Puback{Ack: packet.Ack{PacketID: job.PacketID, Code: mqtt.UnspecifiedError}})
+	worker.Send(&packet.Puback{PacketID: job.PacketID, Code: mqtt.UnspecifiedError})
 	s.Choose("main select", "queue.thumbnails")
 	s.Sees("main table", "cat.jpg", "attempt 1 of 1 failed")
 	s.Button("Retry all")

@@ -46,7 +46,7 @@ func postgresSink(t *testing.T) destination {
 		stop:        d.Stop,
 		start:       d.Start,
 		received: func() (list []int) {
-			for _, line := range strings.Fields(d.sql("SELECT n FROM readings")) {
+			for line := range strings.FieldsSeq(d.sql("SELECT n FROM readings")) {
 				n, _ := strconv.Atoi(line)
 				list = append(list, n)
 			}

@@ -177,7 +177,7 @@ func publishAcked(nc net.Conn, c *brokertest.Client, m *packet.Publish, acked fu
 				return fmt.Errorf("PUBREC %v", p.Code)
 			}
 			acked()
-			_, err = nc.Write((&packet.Pubrel{Ack: packet.Ack{PacketID: p.PacketID}}).Append(nil, mqtt.V5))
+			_, err = nc.Write((&packet.Pubrel{PacketID: p.PacketID}).Append(nil, mqtt.V5))
 		case *packet.Pubcomp:
 			return nil
 		default:
@@ -275,7 +275,7 @@ func (s *Subscriber) take(c *brokertest.Client, node int, ended chan struct{}) {
 		switch p := p.(type) {
 		case *packet.Pubrel:
 			delete(s.held, p.PacketID)
-			answer = &packet.Pubcomp{Ack: packet.Ack{PacketID: p.PacketID}}
+			answer = &packet.Pubcomp{PacketID: p.PacketID}
 		case *packet.Publish:
 			answer = s.message(p, node)
 		default:
@@ -295,7 +295,7 @@ func (s *Subscriber) message(p *packet.Publish, node int) packet.Packet {
 	}
 	if p.QoS != mqtt.ExactlyOnce {
 		s.x.Seen.Got(s.ID, node, n, p.QoS)
-		return &packet.Puback{Ack: packet.Ack{PacketID: p.PacketID}}
+		return &packet.Puback{PacketID: p.PacketID}
 	}
 	if other, held := s.held[p.PacketID]; !held {
 		s.x.Seen.Got(s.ID, node, n, p.QoS)
@@ -303,5 +303,5 @@ func (s *Subscriber) message(p *packet.Publish, node int) packet.Packet {
 		s.x.Seen.Add(history.Event{Kind: history.Confused, Client: s.ID, Message: n})
 	}
 	s.held[p.PacketID] = n
-	return &packet.Pubrec{Ack: packet.Ack{PacketID: p.PacketID}}
+	return &packet.Pubrec{PacketID: p.PacketID}
 }

@@ -90,8 +90,7 @@ func (s *session) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		err := s.connect(ctx)
 		s.load.log.Printf("%s at %v: %v", s.id, s.node, err)
-		var violation *mqtt.Error
-		if errors.As(err, &violation) {
+		if _, ok := errors.AsType[*mqtt.Error](err); ok {
 			s.load.run.findf("protocol", "%s received an invalid packet %v: %v", s.id, s.now(), err)
 		}
 		if !s.pinned {
@@ -218,7 +217,7 @@ func payload(id MessageID) []byte {
 
 func (s *session) transmit(c *client.Conn, o *outgoing) error {
 	if o.received {
-		return c.Send(&packet.Pubrel{Ack: packet.Ack{PacketID: o.publish.PacketID}})
+		return c.Send(&packet.Pubrel{PacketID: o.publish.PacketID})
 	}
 	s.load.history.Sending(o.id, o.publish.Topic, int(o.publish.QoS), s.now())
 	return c.Send(&o.publish)

@@ -31,7 +31,7 @@ type provider struct {
 
 func startProvider(t *testing.T) *provider {
 	dir := t.TempDir()
-	install := exec.Command(e2etest.Tool(t, "npm"), "install", "--no-package-lock", "--no-save", "--no-audit", "--no-fund", "--prefer-offline", "oauth2-mock-server@9.3.0")
+	install := exec.Command(e2etest.Tool(t, "npm"), "install", "--no-package-lock", "--no-save", "--no-audit", "--no-fund", "--prefer-offline", "oauth2-mock-server@9.4.0")
 	install.Dir = dir
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("npm: %v\n%s", err, out)

@@ -46,7 +46,7 @@ func (c cell) values() (list []string) {
 	if c.labels == "" {
 		return nil
 	}
-	for _, l := range strings.Split(c.labels, ",") {
+	for l := range strings.SplitSeq(c.labels, ",") {
 		_, v, _ := strings.Cut(l, "=")
 		list = append(list, v)
 	}

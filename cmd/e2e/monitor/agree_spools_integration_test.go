@@ -107,7 +107,7 @@ func (x *agreeing) worker() {
 	c := x.client(packet.Connect{})
 	c.Subscribe(1, "$queue/jobs")
 	c.Take()
-	c.Send(&packet.Puback{Ack: packet.Ack{PacketID: brokertest.Next[*packet.Publish](c).PacketID, Code: mqtt.QuotaExceeded}})
+	c.Send(&packet.Puback{PacketID: brokertest.Next[*packet.Publish](c).PacketID, Code: mqtt.QuotaExceeded})
 	brokertest.Next[*packet.Publish](c)
 	for _, name := range []string{"counter.workqueue_completed", "counter.workqueue_expired",
 		"gauge.workqueue_subscribers", "gauge.workqueue_in_progress", "gauge.workqueue_waiting"} {

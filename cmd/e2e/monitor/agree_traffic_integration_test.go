@@ -334,7 +334,7 @@ func (x *traffic) drops() {
 	rude.Subscribe(1, "open/to/rude")
 	send("rude", 1, packet.Publish{QoS: 1})
 	p := brokertest.Next[*packet.Publish](rude)
-	rude.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID, Code: mqtt.QuotaExceeded}})
+	rude.Send(&packet.Puback{PacketID: p.PacketID, Code: mqtt.QuotaExceeded})
 	rude.Quiet()
 	back.Quiet()
 	deaf := x.client(packet.Connect{})

@@ -36,7 +36,7 @@ func TestSystree_Wire(t *testing.T) {
 			}
 			seen[p.Topic]++
 			if p.QoS > 0 {
-				exact.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID}})
+				exact.Send(&packet.Puback{PacketID: p.PacketID})
 			}
 		}
 		watch, _ := r.Session(v, "watch", "$SYS/forged/#")

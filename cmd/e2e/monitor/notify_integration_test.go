@@ -91,7 +91,7 @@ func (n *notifications) await(name string, want ...string) {
 // notificationName is the name of an alarm's notification in LUNEMQ-MIB.
 func notificationName(a alarm.Name) string {
 	name := "lmq"
-	for _, word := range strings.Split(a.String(), "_") {
+	for word := range strings.SplitSeq(a.String(), "_") {
 		name += strings.ToUpper(word[:1]) + word[1:]
 	}
 	return name + "Alarm"

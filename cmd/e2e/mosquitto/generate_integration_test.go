@@ -78,7 +78,7 @@ func (g *generator) chance(percent int) bool { return g.IntN(100) < percent }
 
 // generate returns the scenario of a seed. With differing, it has an option that LuneMQ does not honour.
 func generate(seed uint64, differing bool) *scenario {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), scenario: scenario{files: map[string]string{}}}
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), files: map[string]string{}}
 	g.configuration(differing)
 	for i := range 5 + g.IntN(4) {
 		g.clients = append(g.clients, g.visitor(i))

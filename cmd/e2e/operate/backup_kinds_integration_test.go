@@ -106,7 +106,7 @@ var kinds = []kind{
 		fill: func(s *deployment) {
 			c := s.subscribe("$queue/q")
 			publishing("jobs")(s)
-			c.Send(&packet.Puback{Ack: packet.Ack{PacketID: brokertest.Next[*packet.Publish](c).PacketID, Code: 0x80}}, &packet.Disconnect{})
+			c.Send(&packet.Puback{PacketID: brokertest.Next[*packet.Publish](c).PacketID, Code: 0x80}, &packet.Disconnect{})
 			c.Ended()
 		}, show: "spool list name=queue.q.rejected", want: "precious"},
 	{name: "work queues", writers: []string{"broker/plugins/workqueue:spool.Config"},

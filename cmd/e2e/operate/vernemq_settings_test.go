@@ -127,7 +127,7 @@ func TestVerneMQSettings_Exporters(t *testing.T) {
 	if n < 16 {
 		t.Errorf("only %d keys of exporters are in the list", n)
 	}
-	for _, assignment := range strings.Fields("systree_mosquitto_names=on graphite_protocol=pickle graphite_buffer=5000 graphite.b.enabled=off graphite.b.host=h " +
+	for assignment := range strings.FieldsSeq("systree_mosquitto_names=on graphite_protocol=pickle graphite_buffer=5000 graphite.b.enabled=off graphite.b.host=h " +
 		"graphite.b.port=1 graphite.b.protocol=udp graphite.b.interval=60000 graphite.b.prefix=a.b graphite.b.api_key=k graphite.b.include_labels=on " +
 		"graphite.b.connect_timeout=1 graphite.b.reconnect_timeout=1 graphite.b.buffer=1000") {
 		key, val, _ := strings.Cut(assignment, "=")

@@ -66,7 +66,7 @@ func TestStubs(t *testing.T) {
 		if err != nil || string(text) != out {
 			t.Errorf("%s is stale (%v): go test ./cmd/e2e/scripts -run Stubs -rewrite-stubs", file, err)
 		}
-		for _, want := range strings.Fields(what.want) {
+		for want := range strings.FieldsSeq(what.want) {
 			if !strings.Contains(out, want) {
 				t.Errorf("%s lacks %q", file, want)
 			}

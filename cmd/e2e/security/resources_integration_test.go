@@ -535,7 +535,7 @@ func refusingBroker(t *testing.T) string {
 			first = false
 			return nil
 		}
-		return c.Send(&packet.Puback{Ack: packet.Ack{PacketID: p.PacketID, Code: mqtt.NotAuthorized, ReasonString: reason}})
+		return c.Send(&packet.Puback{PacketID: p.PacketID, Code: mqtt.NotAuthorized, ReasonString: reason})
 	})
 }
 

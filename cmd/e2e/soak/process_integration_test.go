@@ -125,7 +125,7 @@ func start(t *testing.T, binary string) *process {
 	if err != nil {
 		t.Fatalf("the broker did not start: %v", err)
 	}
-	for _, part := range strings.Fields(ready) {
+	for part := range strings.FieldsSeq(ready) {
 		name, address, _ := strings.Cut(part, "=")
 		p.listeners[name] = address
 	}

@@ -198,7 +198,7 @@ func (im *importer) addQueue(t *target, queue []entry) {
 		switch {
 		case e.sent && e.delivery.QoS > mqtt.AtMostOnce && !inFlight[e.packetID]:
 			inFlight[e.packetID] = true
-			t.entries = append(t.entries, store.Entry{Queued: mqtt.Queued{Message: m, Delivery: e.delivery}, PacketID: e.packetID, Released: e.released})
+			t.entries = append(t.entries, store.Entry{Message: m, Delivery: e.delivery, PacketID: e.packetID, Released: e.released})
 			im.report.InFlight++
 		case !e.released: // otherwise the client has it, and the earlier entry finishes the identifier
 			im.enqueue(t, m, e.delivery)
@@ -214,7 +214,7 @@ func (im *importer) enqueue(t *target, m *mqtt.Message, d mqtt.Delivery) {
 	case m.Expired(im.Now):
 		im.report.note(ExpiredMessage, m.Topic)
 	default:
-		t.entries = append(t.entries, store.Entry{Queued: mqtt.Queued{Message: m, Delivery: d}})
+		t.entries = append(t.entries, store.Entry{Message: m, Delivery: d})
 	}
 }
 

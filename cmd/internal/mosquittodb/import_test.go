@@ -88,7 +88,7 @@ func TestImport_Owner(t *testing.T) {
 		sessionRecord("d", "alice", 9, 0), sessionRecord("e", "bob", 9, 0))
 	owners := func(o Options) (list []string) {
 		x := imported(t, data, o)
-		for _, id := range strings.Split("abcde", "") {
+		for id := range strings.SplitSeq("abcde", "") {
 			list = append(list, x.sessions[id].Username)
 		}
 		return list

@@ -26,8 +26,7 @@ var luaQuoted = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", "\\\n", "\r", `\
 // RedactError removes a client's password from an error. Errors of scripts and databases often contain the
 // invalid value.
 func RedactError(err error, secret []byte) error {
-	var limit *sandbox.LimitError
-	if errors.As(err, &limit) { // contains no data of clients
+	if _, ok := errors.AsType[*sandbox.LimitError](err); ok { // contains no data of clients
 		return err
 	}
 	text := err.Error()
@@ -35,9 +34,8 @@ func RedactError(err error, secret []byte) error {
 	if clean == text {
 		return err
 	}
-	var inLua *sandbox.ScriptError
 	stack := ""
-	if errors.As(err, &inLua) {
+	if inLua, ok := errors.AsType[*sandbox.ScriptError](err); ok {
 		stack = redact(inLua.Stack, string(secret))
 	}
 	return &sandbox.ScriptError{Message: clean, Stack: stack}

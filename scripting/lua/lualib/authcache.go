@@ -92,7 +92,7 @@ func (b *binding) rule(L *lua.LState, what string, v lua.LValue, modifiers func(
 	if !ok {
 		L.RaiseError("%s: want a table, got a %s", what, v.Type().String())
 	}
-	r := rule{Rule: authcache.Rule{MaxQoS: 2, MaxPayload: authcache.MaxPayload}}
+	r := rule{MaxQoS: 2, MaxPayload: authcache.MaxPayload}
 	t.ForEach(func(k, v lua.LValue) {
 		switch k {
 		case lua.LString("pattern"):

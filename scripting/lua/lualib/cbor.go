@@ -27,7 +27,7 @@ var cborModule = Module{
 				return decoded(L, lua.LNil, "cbor", func() lua.LValue { return r.whole(r.value(0)) })
 			},
 			"encode": func(L *lua.LState) int {
-				w := &writer{buffer: buffer{L: L, state: b.state}, name: "cbor.encode"}
+				w := &writer{L: L, state: b.state, name: "cbor.encode"}
 				w.format = cborFormat{w}
 				w.encode(L.Get(1), 0)
 				L.Push(w.value())

@@ -106,8 +106,7 @@ func (b *binding) httpDo(L *lua.LState, what, method string) int {
 	r := b.httpRequest(L, ctx, what, method)
 	answer, names, err := doPreservingCase(pool.client, r)
 	if err != nil {
-		var of *url.Error // its text has the whole URL, perhaps with secrets
-		if errors.As(err, &of) {
+		if of, ok := errors.AsType[*url.Error](err); ok {
 			err = of.Err
 		}
 		b.log().Warn("an HTTP request of the script failed", "method", method, "host", r.URL.Host, "err", b.state.ErrorText(err))

@@ -26,7 +26,7 @@ var msgpackModule = Module{
 				return decoded(L, lua.LNil, "msgpack", func() lua.LValue { return r.whole(r.value(0)) })
 			},
 			"encode": func(L *lua.LState) int {
-				w := &writer{buffer: buffer{L: L, state: b.state}, name: "msgpack.encode"}
+				w := &writer{L: L, state: b.state, name: "msgpack.encode"}
 				w.format = msgpackFormat{w}
 				w.encode(L.Get(1), 0)
 				L.Push(w.value())

@@ -5,6 +5,7 @@ package sandbox
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 )
 
@@ -85,8 +86,8 @@ func (g *random) declare(name string, s sort) {
 // visible returns the variables of a sort that are not hidden by a later one.
 func (g *random) visible(s sort) (found []local) {
 	hidden := map[string]bool{}
-	for i := len(g.vars) - 1; i >= 0; i-- {
-		if v := g.vars[i]; !hidden[v.name] {
+	for _, v := range slices.Backward(g.vars) {
+		if !hidden[v.name] {
 			hidden[v.name] = true
 			if v.sort == s || s == sorts {
 				found = append(found, v)

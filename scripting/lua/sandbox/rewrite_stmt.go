@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/yuin/gopher-lua/ast"
@@ -157,8 +158,8 @@ func (r *rewriter) assign(x *ast.AssignStmt) ast.Stmt {
 		values[i] = "(value" + strconv.Itoa(i) + ")"
 	}
 	out = append(out, at(&ast.LocalAssignStmt{Names: values, Exprs: x.Rhs}, x))
-	for i := len(places) - 1; i >= 0; i-- { // in the order of Lua, from the right
-		out = append(out, r.store(places[i], ident(values[i], x), x))
+	for i, place := range slices.Backward(places) { // in the order of Lua, from the right
+		out = append(out, r.store(place, ident(values[i], x), x))
 	}
 	return at(&ast.DoBlockStmt{Stmts: out}, x)
 }

@@ -217,7 +217,7 @@ func TestVersions(t *testing.T) {
 	r.silent(badVersions, manager, []byte{0x30, 3, 2, 1, 2})
 	r.silent(parseErrs, manager, nil)
 	r.engine = nil
-	r.silent(badVersions, manager, r.encode((&rig{TB: t, server: server{engine: &Engine{id: "12345"}}}).ops(), get, 0, 0, "1.3.6.1.2.1.1.5.0"))
+	r.silent(badVersions, manager, r.encode((&rig{TB: t, engine: &Engine{id: "12345"}}).ops(), get, 0, 0, "1.3.6.1.2.1.1.5.0"))
 	r = newRig(t, usual...)
 	r.silent(unknownPDUHandlers, manager, r.encode(one, bulk, 0, 1, "1.3.6.1.2.1.1.5.0"))
 	for _, tag := range []gosnmp.PDUType{gosnmp.GetResponse, gosnmp.Trap, gosnmp.InformRequest, gosnmp.SNMPv2Trap, gosnmp.Report} {

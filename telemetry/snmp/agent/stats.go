@@ -90,18 +90,14 @@ func (c *counters) stats() Stats {
 		BadVersions: c.get(badVersions), BadCommunityNames: c.get(badCommunityNames),
 		BadCommunityUses: c.get(badCommunityUses),
 		ParseErrors:      c.get(parseErrs), SilentDrops: c.get(silentDrops),
-		UserStats: UserStats{
-			UnsupportedSecLevels: c.get(unsupportedSecLevels), NotInTimeWindows: c.get(notInTimeWindows),
-			UnknownUserNames: c.get(unknownUserNames), UnknownEngineIDs: c.get(unknownEngineIDs),
-			WrongDigests: c.get(wrongDigests), DecryptionErrors: c.get(decryptionErrors),
-		},
+		UnsupportedSecLevels: c.get(unsupportedSecLevels), NotInTimeWindows: c.get(notInTimeWindows),
+		UnknownUserNames: c.get(unknownUserNames), UnknownEngineIDs: c.get(unknownEngineIDs),
+		WrongDigests: c.get(wrongDigests), DecryptionErrors: c.get(decryptionErrors),
 		UnknownSecurityModels: c.get(unknownSecurityModels), InvalidMessages: c.get(invalidMsgs),
 		UnknownPDUHandlers: c.get(unknownPDUHandlers), UnknownContexts: c.get(unknownContexts),
 		RateLimited: c.get(limited), UnlistedSources: c.get(unlisted), ReportsWithheld: c.get(withheld),
-		Panics: c.get(panics),
-		NotificationStats: NotificationStats{
-			NotificationsSent: c.get(trapsSent), NotificationsAcknowledged: c.get(informsAcked),
-			NotificationsFailed: c.get(notifyFailed), NotificationsDropped: c.get(notifyDropped),
-		},
+		Panics:            c.get(panics),
+		NotificationsSent: c.get(trapsSent), NotificationsAcknowledged: c.get(informsAcked),
+		NotificationsFailed: c.get(notifyFailed), NotificationsDropped: c.get(notifyDropped),
 	}
 }

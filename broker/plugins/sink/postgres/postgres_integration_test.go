@@ -53,7 +53,7 @@ func TestIntegration_Postgres(t *testing.T) {
 	s.sql(t, "CREATE TABLE suite (id uuid PRIMARY KEY, n int)")
 	targettest.Run(t, targettest.Server{Driver: Driver(), Settings: []string{"url=" + s.url, "table=suite"}, DropsRepeats: true, Stop: s.Stop, Start: s.Start,
 		Stored: func() (list []int) {
-			for _, line := range strings.Fields(s.sql(t, "SELECT n FROM suite")) {
+			for line := range strings.FieldsSeq(s.sql(t, "SELECT n FROM suite")) {
 				n, _ := strconv.Atoi(line)
 				list = append(list, n)
 			}

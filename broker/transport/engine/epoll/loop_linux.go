@@ -63,7 +63,7 @@ type loop struct {
 }
 
 func newLoop(s *server, index int) (*loop, error) {
-	l := &loop{runner: runner{server: s, buf: make([]byte, bufSize)}, index: index, workers: map[sync.Locker]*worker{}}
+	l := &loop{server: s, buf: make([]byte, bufSize), index: index, workers: map[sync.Locker]*worker{}}
 	l.poller = poller{epfd: -1, evfd: -1, timeoutAt: never}
 	l.poller.onPoll = l.poller.poll
 	if err := l.poller.open(); err != nil {

@@ -61,7 +61,7 @@ func (l *loop) delegate(c *conn, group sync.Locker) {
 	defer l.mu.Unlock()
 	w := l.workers[group]
 	if w == nil {
-		w = &worker{runner: runner{server: l.server}, loop: l, group: group, wake: make(chan struct{}, 1)}
+		w = &worker{server: l.server, loop: l, group: group, wake: make(chan struct{}, 1)}
 		l.workers[group] = w
 		l.server.goroutines.Go(w.run)
 	}

@@ -1,6 +1,6 @@
 module example.org/resources
 
-go 1.26.0
+go 1.27.0
 
 require github.com/lunemq/lunemq/scripts/wasm v0.0.0
 

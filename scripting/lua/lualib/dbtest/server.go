@@ -214,7 +214,7 @@ func (s *Server) signal(sig syscall.Signal) (all []int) {
 		lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", all[i]))
 		for _, l := range lists {
 			text, _ := os.ReadFile(l)
-			for _, f := range strings.Fields(string(text)) {
+			for f := range strings.FieldsSeq(string(text)) {
 				if pid, err := strconv.Atoi(f); err == nil {
 					all = append(all, pid)
 				}
