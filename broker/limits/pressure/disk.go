@@ -12,6 +12,53 @@ import (
 // minShare is the minimum in bytes of a share of the disk.
 const minShare = 1 << 30
 
+// min_free_disk = auto is this share of the disk, up to so many bytes. What the store needs to work does not grow with the disk.
+const (
+	autoPercent = 5
+	autoMax     = 4 << 30
+)
+
+// DiskReserve is the value of min_free_disk: auto, a size, or a percentage of the disk. The zero value is 0 bytes.
+type DiskReserve struct {
+	auto  bool
+	share value.Share
+}
+
+// of returns the bytes to keep free on a disk of size bytes.
+func (r DiskReserve) of(size int64) int64 {
+	n := int64(r.share.Of(value.ByteSize(size)))
+	if r.share.Percent > 0 {
+		n = max(n, minShare)
+	}
+	if r.auto {
+		n = min(n, autoMax)
+	}
+	return n
+}
+
+// UnmarshalText parses the written form.
+func (r *DiskReserve) UnmarshalText(text []byte) error {
+	next := DiskReserve{auto: string(text) == "auto"}
+	if next.auto {
+		next.share.Percent = autoPercent
+	} else if next.share.UnmarshalText(text) != nil {
+		return fmt.Errorf("%q is neither a percentage nor a size; accepted: auto, or for example 10%% or 2GB", text)
+	}
+	*r = next
+	return nil
+}
+
+// String returns the written form.
+func (r DiskReserve) String() string {
+	if r.auto {
+		return "auto"
+	}
+	return r.share.String()
+}
+
+// MarshalText returns String.
+func (r DiskReserve) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
+
 // MinDiskReserve is the minimum free space for a store on disk, in bytes. Half is for its next start,
 // half for temporary files during compaction.
 const MinDiskReserve = 256 << 20
@@ -39,7 +86,7 @@ const writeFactor = 2
 
 // CheckLimits reports values that are not applied as written.
 func (c *Config) CheckLimits(report func(key, text, remedy string)) {
-	if c.MinFree.Percent == 0 && c.MinFree.Bytes < MinDiskReserve {
+	if c.MinFree.share.Percent == 0 && c.MinFree.share.Bytes < MinDiskReserve {
 		report("min_free_disk", fmt.Sprintf("min_free_disk = %s is too low for the store to start on a full disk: %d MB are kept free while persistence.engine is pebble", c.MinFree, MinDiskReserve>>20),
 			fmt.Sprintf("set it to %dMB or more", MinDiskReserve>>20))
 	}
@@ -105,11 +152,7 @@ func (w *Watch) sampleDisk() {
 	if err != nil {
 		return
 	}
-	need := int64(cfg.MinFree.Of(value.ByteSize(size)))
-	if cfg.MinFree.Bytes == 0 && cfg.MinFree.Percent > 0 {
-		need = max(need, minShare)
-	}
-	need = max(need, d.reserve.Load())
+	need := max(cfg.MinFree.of(size), d.reserve.Load())
 	d.size.Store(size)
 	d.free.Store(free)
 	d.need.Store(need)

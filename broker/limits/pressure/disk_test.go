@@ -45,8 +45,8 @@ func TestWatch_Storing(t *testing.T) {
 func TestWatch_LooksSooner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var looks atomic.Int64
-		w := &Watch{stop: make(chan struct{}), wake: make(chan struct{}, 1), alarms: new(alarm.List), machine: machine{scavenge: never, memory: func() int64 { return 0 },
-			total: func() int64 { return 1 << 30 }, disk: func(string) (int64, int64, error) { looks.Add(1); return 300 << 20, 1 << 40, nil }}}
+		w := &Watch{stop: make(chan struct{}), wake: make(chan struct{}, 1), alarms: new(alarm.List), scavenge: never, memory: func() int64 { return 0 },
+			total: func() int64 { return 1 << 30 }, disk: func(string) (int64, int64, error) { looks.Add(1); return 300 << 20, 1 << 40, nil }}
 		w.cfg.Store(&Config{})
 		w.Reserve(256 << 20)
 		w.done.Go(w.run)
@@ -71,9 +71,27 @@ func TestWatch_LooksSooner(t *testing.T) {
 	})
 }
 
+func TestDiskReserve(t *testing.T) {
+	for _, c := range []struct {
+		text       string
+		size, want int64 // GB
+	}{{"auto", 8, 1}, {"auto", 60, 3}, {"auto", 2000, 4}, {"5%", 8, 1}, {"5%", 2000, 100}, {"20GB", 2000, 20}, {"0", 2000, 0}} {
+		var r DiskReserve
+		if err := r.UnmarshalText([]byte(c.text)); err != nil {
+			t.Fatal(err)
+		}
+		if got := r.of(c.size << 30); got != c.want<<30 || r.String() != c.text {
+			t.Errorf("%s of %d GB: %d bytes, written %s; want %d GB", c.text, c.size, got, r, c.want)
+		}
+	}
+	if err := new(DiskReserve).UnmarshalText([]byte("much")); err == nil || !strings.Contains(err.Error(), "accepted: auto") {
+		t.Errorf("error = %v", err)
+	}
+}
+
 // TestConfig_Doubts: too little to start again is raised, and said.
 func TestConfig_Doubts(t *testing.T) {
-	for text, want := range map[string]bool{"80MB": true, "0": true, "255MB": true, "256MB": false, "1GB": false, "1%": false} {
+	for text, want := range map[string]bool{"80MB": true, "0": true, "255MB": true, "256MB": false, "1GB": false, "1%": false, "auto": false} {
 		var c Config
 		if err := c.MinFree.UnmarshalText([]byte(text)); err != nil {
 			t.Fatal(err)

@@ -18,7 +18,7 @@ type Config struct {
 	Memory   value.Share `key:"memory_limit" default:"70%" reload:"live" doc:"Memory limit of the whole broker, in bytes or as a percentage of the memory of the machine or its cgroup. At 90 %, the broker throttles publishers, starting with the busiest, and stores no new retained messages. At 95 %, it disconnects stalled clients that hold a lot of memory, starting with those of the user that holds the most. At 97 %, it refuses new connections. Tenants that use little memory can still connect and retain messages. At 100 %, or if that does not help within 5 s, it disconnects other clients in the same order. A PUBLISH is limited to 1/128 of this value (1/512 in a cluster) and other packets to 1/1024; packets up to 256kB are always accepted."`
 	Retained value.Share `key:"max_retained_memory" default:"50%" reload:"live" doc:"Memory limit for retained messages, in bytes or as a percentage of memory_limit. When it is reached, or nearly reached with most of it held by the publishing user, new retained messages with QoS 1 or 2 are refused, and those with QoS 0 are delivered but not retained. 0 = unlimited."`
 	Sessions value.Share `key:"max_session_memory" default:"40%" reload:"live" doc:"Memory limit for persistent sessions, subscriptions and wills, in bytes or as a percentage of memory_limit. Queued messages do not count. When it is nearly reached, users that hold a large part of it cannot create more persistent sessions, subscriptions, or wills above 1kB. Existing sessions can be resumed. 0 = unlimited."`
-	MinFree  value.Share `key:"min_free_disk" default:"5%" reload:"live" doc:"Space to keep free on the disk of data_dir, in bytes or as a percentage of the disk (then at least 1GB). With persistence.engine = pebble at least 256MB are kept free, which the store needs to start. If less is free, new persistent sessions, their new subscriptions, and QoS 1 and 2 messages for them are refused. Clients can still resume sessions, acknowledge and unsubscribe. Retained QoS 0 messages are stored down to half of this space."`
+	MinFree  DiskReserve `key:"min_free_disk" default:"auto" reload:"live" doc:"Space to keep free on the disk of data_dir, in bytes or as a percentage of the disk (then at least 1GB). auto is 5 % of the disk, from 1GB to 4GB. With persistence.engine = pebble at least 256MB are kept free, which the store needs to start. If less is free, new persistent sessions, their new subscriptions, and QoS 1 and 2 messages for them are refused. Clients can still resume sessions, acknowledge and unsubscribe. Retained QoS 0 messages are stored down to half of this space."`
 }
 
 // Level is the use of memory in relation to its limit.
@@ -108,8 +108,8 @@ type Meter interface {
 func NewWithMeter(cfg *Config, dir string, alarms *alarm.List, m Meter) *Watch {
 	w := &Watch{alarms: alarms, dir: dir, stop: make(chan struct{}), wake: make(chan struct{}, 1),
 		growth: growth{signal: make(chan struct{}, 1)},
-		machine: machine{memory: inUse, collect: collect, total: machineMemory, disk: diskSpace,
-			scavenge: new(scavenger).run, outside: outsideRuntime, processorTime: processorTime, setHeapLimit: debug.SetMemoryLimit}}
+		memory: inUse, collect: collect, total: machineMemory, disk: diskSpace,
+		scavenge: new(scavenger).run, outside: outsideRuntime, processorTime: processorTime, setHeapLimit: debug.SetMemoryLimit}
 	if m != nil {
 		w.machine = machine{memory: m.MemoryUsed, total: m.MemoryTotal, disk: m.DiskSpace,
 			scavenge: func(time.Time) bool { return false }}

@@ -19,8 +19,8 @@ func watch(t *testing.T) (w *Watch, used *int64, free *int64) {
 	used, free = new(int64), new(int64)
 	*free = 50 << 30
 	w = &Watch{alarms: new(alarm.List), dir: "/data", stop: make(chan struct{}),
-		machine: machine{scavenge: never, memory: func() int64 { return *used }, total: func() int64 { return 0 },
-			disk: func(string) (int64, int64, error) { return *free, 100 << 30, nil }}}
+		scavenge: never, memory: func() int64 { return *used }, total: func() int64 { return 0 },
+		disk: func(string) (int64, int64, error) { return *free, 100 << 30, nil }}
 	var cfg Config
 	for _, x := range []struct {
 		to   interface{ UnmarshalText([]byte) error }
@@ -96,8 +96,8 @@ func TestMachine(t *testing.T) {
 func TestWatch_Sleeps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var samples atomic.Int64
-		w := &Watch{stop: make(chan struct{}), wake: make(chan struct{}, 1), machine: machine{scavenge: never, memory: func() int64 { samples.Add(1); return 0 },
-			total: func() int64 { return 1 << 30 }, disk: func(string) (int64, int64, error) { return 1 << 40, 1 << 41, nil }}}
+		w := &Watch{stop: make(chan struct{}), wake: make(chan struct{}, 1), scavenge: never, memory: func() int64 { samples.Add(1); return 0 },
+			total: func() int64 { return 1 << 30 }, disk: func(string) (int64, int64, error) { return 1 << 40, 1 << 41, nil }}
 		w.cfg.Store(&Config{})
 		w.done.Go(w.run)
 		count := func(d time.Duration) int64 {
