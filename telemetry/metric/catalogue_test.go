@@ -36,7 +36,6 @@ func TestEntries_EveryInstrumentOnce(t *testing.T) {
 	}
 	for _, of := range []reflect.Type{reflect.TypeFor[Broker](), reflect.TypeFor[Gauges](), reflect.TypeFor[process](), reflect.TypeFor[Custom]()} {
 		for f := range of.Fields() {
-			f := f
 			if !f.IsExported() || f.Name == "Custom" || f.Name == "OnOverflow" || f.Type == reflect.TypeFor[Sampler]() {
 				continue
 			}

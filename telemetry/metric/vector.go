@@ -57,8 +57,8 @@ type vector interface {
 
 // used reports whether an instrument of the row has counted anything.
 func (r vectorRow) used() bool {
-	for _, f := range r.fields.Fields() {
-		if f := f; f.CanInterface() {
+	for i := range r.fields.NumField() {
+		if f := r.fields.Field(i); f.CanInterface() {
 			if in, ok := f.Addr().Interface().(interface{ Count() int64 }); ok && in.Count() != 0 {
 				return true
 			}

@@ -19,7 +19,7 @@ const (
 	// DataDir does not exist on the real disk, where the broker looks for optional files such as runtime.conf.
 	DataDir  = "/nonexistent/lunemq"
 	diskSize = 100 << 30
-	lowSpace = 4 << 30 // between min_free_disk and half of it
+	lowSpace = 3 << 30 // between the default min_free_disk, 4 GB, and half of it
 )
 
 // Disk is the disk of a machine. It must be formatted first. Format, LosePower and New must not be called concurrently.
