@@ -31,11 +31,12 @@ func prepend(file, name, statements string) edit {
 var edits = []edit{
 	// Random numbers: math/rand, the order of maps, of select cases and of simultaneous timers.
 	prepend("runtime/rand.go", "rand", "if simSeeded() { return simRandom() }"),
-	{"runtime/rand.go", `(mp\.cheaprand =) rand\(\)`, "$1 bootstrapRand()"}, // threads start at any time
-	{"runtime/alg.go", `bootstrapRand\(`, "simRandom("},
+	{"runtime/rand.go", `(mp\.cheaprand(?:64)? = .*)\brand\(\)`, "${1}bootstrapRand()"}, // threads start at any time
+	{"internal/runtime/maps/runtime_alg.go", `bootstrapRand\(\)`, "simKey(i)"},
 	{"runtime/select.go", `cheaprandn\(`, "randn("},
 	{"runtime/time.go", `cheaprand\(`, "rand32("},
 	{"internal/runtime/maps/*.go", `typ\.Hasher\(`, "simHash(typ, m, "},
+	{"internal/runtime/maps/runtime_fast[36]*.go", `memHash(32|64)(AES|Fallback)\(`, "simHashValue(typ, m, "},
 	{"internal/runtime/maps/table.go", `(maxTableCapacity =) \d+`, "$1 8192"},
 
 	// A select starts the timers of its channels in the order of this key, which is otherwise their address.
