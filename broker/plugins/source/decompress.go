@@ -3,13 +3,13 @@ package source
 import (
 	"context"
 	"encoding/binary"
-	"fmt"
+	"errors"
 	"io"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -27,8 +27,14 @@ type fetchLimiter struct {
 	backoff func(failures int) time.Duration // the default of the client
 }
 
-// errFetchFull is retriable, so the client fetches the remaining batches again.
-var errFetchFull = fmt.Errorf("the fetch has used its memory: %w", kerr.OffsetNotAvailable)
+// errFetchFull ends a partition's part of a fetch. A poll returns it with the records before it, and the client fetches the remaining batches
+// again. It must not wrap a retriable error of Kafka: the client would discard those records and still move past them.
+var errFetchFull = errors.New("the fetch has used its memory")
+
+// fetchErrors returns the errors of a poll, except for errFetchFull.
+func fetchErrors(fetches kgo.Fetches) []kgo.FetchError {
+	return slices.DeleteFunc(fetches.Errors(), func(e kgo.FetchError) bool { return errors.Is(e.Err, errFetchFull) })
+}
 
 // newFetchLimiter returns a limiter that waits for its turns until ctx ends.
 func newFetchLimiter(ctx context.Context, memory *fetchMemory) (*fetchLimiter, error) {

@@ -39,7 +39,11 @@ func pollWith(t *testing.T, server *kafkatest.Cluster, memory *fetchMemory) func
 	return func() kgo.Fetches {
 		ctx, cancel := context.WithTimeout(t.Context(), brokertest.Patience)
 		defer cancel()
-		return client.PollFetches(ctx)
+		for {
+			if fetches := client.PollFetches(ctx); fetches.NumRecords() > 0 || len(fetchErrors(fetches)) > 0 {
+				return fetches
+			}
+		}
 	}
 }
 
@@ -52,7 +56,7 @@ func TestFetchLimiter_DividesAFetchWithoutLoss(t *testing.T) {
 	poll, next := limitedPoll(t, server), map[int32]int64{}
 	for got := 0; got < records; {
 		fetches := poll()
-		if fetches.Err() != nil || fetches.NumRecords() > 3 {
+		if len(fetchErrors(fetches)) > 0 || fetches.NumRecords() > 3 {
 			t.Fatalf("%d records at once after %d, error %v", fetches.NumRecords(), got, fetches.Err())
 		}
 		for _, r := range fetches.Records() {

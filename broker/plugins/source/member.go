@@ -130,7 +130,7 @@ func (m *member) consume(ctx context.Context) error {
 			return err
 		}
 		memory.finish(fetches.NumRecords())
-		for _, e := range fetches.Errors() {
+		for _, e := range fetchErrors(fetches) {
 			if large, is := errors.AsType[*kgo.ErrDecompressTooLarge](e.Err); is {
 				return fmt.Errorf("a batch in partition %d of %s needs more than %d bytes after decompression; raise memory_limit, or skip it by setting the group's offset to %d",
 					large.Partition, large.Topic, m.maxBatchBytes(), large.NextOffset)
