@@ -24,16 +24,16 @@ type DiskReserve struct {
 	share value.Share
 }
 
-// of returns the bytes to keep free on a disk of size bytes.
-func (r DiskReserve) of(size int64) int64 {
+// of returns the bytes to keep free on a disk of size bytes, with and without the limit autoMax.
+func (r DiskReserve) of(size int64) (need, uncapped int64) {
 	n := int64(r.share.Of(value.ByteSize(size)))
 	if r.share.Percent > 0 {
 		n = max(n, minShare)
 	}
 	if r.auto {
-		n = min(n, autoMax)
+		return min(n, autoMax), n
 	}
-	return n
+	return n, n
 }
 
 // UnmarshalText parses the written form.
@@ -67,6 +67,7 @@ const MinDiskReserve = 256 << 20
 type space struct {
 	reserve          atomic.Int64 // minimum of need, set by Reserve
 	size, free, need atomic.Int64 // bytes in all, free, and to be kept free
+	uncapped         atomic.Int64 // see DiskReserve.of; the space that tenants share grows with the disk
 	storing          atomic.Int64 // total of Storing
 	stored           atomic.Int64 // total of Stored
 	counted          atomic.Int64 // stored at the last sample
@@ -152,7 +153,9 @@ func (w *Watch) sampleDisk() {
 	if err != nil {
 		return
 	}
-	need := max(cfg.MinFree.of(size), d.reserve.Load())
+	need, uncapped := cfg.MinFree.of(size)
+	need = max(need, d.reserve.Load())
+	d.uncapped.Store(uncapped)
 	d.size.Store(size)
 	d.free.Store(free)
 	d.need.Store(need)
@@ -205,7 +208,7 @@ func (w *Watch) DiskRoom(tenant bool) int64 {
 	return room
 }
 
-// ShortDisk returns the free bytes and min_free_disk while less than twice that is free. Otherwise, and without a store on
+// ShortDisk returns the free bytes and min_free_disk while less than zone is free above it. Otherwise, and without a store on
 // disk, both are 0. If zone is more than min_free_disk, both are higher by the difference, so that all margins are parts of zone.
 func (w *Watch) ShortDisk() (free, minFree int64) {
 	if w == nil || !w.space.scarce.Load() || w.space.reserve.Load() == 0 {
@@ -221,12 +224,13 @@ func (w *Watch) SpareDisk() int64 {
 	return w.space.left() - w.MinDisk() - w.zone()
 }
 
-// zone returns the bytes above min_free_disk in which space is scarce. Each store of a machine needs room for its compactions there.
+// minZone is the least zone, in multiples of the amount of Reserve. Half of the zone is the margin, which must hold the output of a
+// compaction until its input is deleted. That reaches 400 MB in a large store.
+const minZone = 4
+
+// zone returns the bytes above min_free_disk in which space is scarce.
 func (w *Watch) zone() int64 {
-	if w.clustered.Load() {
-		return max(w.MinDisk(), clusterStores*w.space.reserve.Load())
-	}
-	return w.MinDisk()
+	return max(w.MinDisk(), w.space.uncapped.Load(), minZone*w.space.reserve.Load())
 }
 
 // DiskRest returns how long the commits of tenants count after their end: from 0 at 1.5 times min_free_disk to a second at 1.25 times.

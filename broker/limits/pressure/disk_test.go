@@ -65,7 +65,7 @@ func TestWatch_LooksSooner(t *testing.T) {
 		expect("too little may be left", 2, 1)
 		expect("that is known", 1, 0)
 		w.Stored(24 << 20)
-		w.Reserve(100 << 20)
+		w.Reserve(25 << 20)
 		expect("much", 33, 1)
 		expect("that was looked at", 10, 0)
 	})
@@ -80,7 +80,7 @@ func TestDiskReserve(t *testing.T) {
 		if err := r.UnmarshalText([]byte(c.text)); err != nil {
 			t.Fatal(err)
 		}
-		if got := r.of(c.size << 30); got != c.want<<30 || r.String() != c.text {
+		if got, _ := r.of(c.size << 30); got != c.want<<30 || r.String() != c.text {
 			t.Errorf("%s of %d GB: %d bytes, written %s; want %d GB", c.text, c.size, got, r, c.want)
 		}
 	}
@@ -114,6 +114,24 @@ func TestConfig_Doubts(t *testing.T) {
 	}
 	if w.Reserve(MinDiskReserve); !w.LowDisk() || w.MinDisk() != MinDiskReserve {
 		t.Errorf("with one: low %v, %d bytes are kept", w.LowDisk(), w.MinDisk())
+	}
+}
+
+// TestShortDisk_Zone: where fair shares begin.
+func TestShortDisk_Zone(t *testing.T) {
+	for text, begins := range map[string]int64{"256MB": 1280 << 20, "2GB": 4 << 30, "auto": 9 << 30} { // of 100 GB
+		w, _, free := watch(t)
+		var c Config
+		if err := c.MinFree.UnmarshalText([]byte(text)); err != nil {
+			t.Fatal(err)
+		}
+		w.cfg.Store(&c)
+		for _, *free = range []int64{begins, begins - 1} {
+			w.Reserve(MinDiskReserve) // takes a sample
+			if _, zone := w.ShortDisk(); (zone > 0) != (*free < begins) {
+				t.Errorf("%s with %d bytes free: zone %d", text, *free, zone)
+			}
+		}
 	}
 }
 

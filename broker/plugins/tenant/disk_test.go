@@ -30,7 +30,7 @@ func inDiskMargin(t *testing.T, limits string, f func(t *testing.T, b *brokertes
 	for _, want := range []int{smallOnDisk / (largeItem + 1000), 30} {
 		synctest.Test(t, func(t *testing.T) {
 			w := pressure.NewFixed(0, 0)
-			w.Reserve(minFreeDisk)
+			w.Reserve(1)
 			w.SetDisk(freeDisk, minFreeDisk)
 			b := brokertest.Start(t, brokertest.Options{Network: &pipes{make(chan net.Conn), make(chan struct{})}, Pressure: w,
 				Plugins: []broker.Plugin{tenant.Plugin()}, Set: []string{"listener.tcp.default.mountpoint=acme"}})

@@ -34,7 +34,7 @@ func TestFullShare_RefusesOnlyTheTenant(t *testing.T) {
 func TestDiskMargin_RefusesOnlyALargeTenant(t *testing.T) {
 	const minFree = 64 << 20
 	w := pressure.NewFixed(0, 1<<30)
-	w.Reserve(minFree)
+	w.Reserve(1)
 	w.SetDisk(minFree*5/4, minFree)
 	r := start(t, brokertest.Options{Pressure: w})
 	host := r.plugin.host.Load()
