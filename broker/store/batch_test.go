@@ -1,6 +1,7 @@
 package store
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -54,6 +55,16 @@ func TestBatch_Size(t *testing.T) {
 	}
 	b.Add(Op{Kind: PutSubscription, Subscription: &mqtt.Subscription{Filter: "abc", ShareName: "de"}})
 	if want := 1002*opSize + m.Size() + 69; b.Size() != want {
+		t.Errorf("%d bytes, want %d", b.Size(), want)
+	}
+}
+
+func TestBatch_SizeWithLongClientIDs(t *testing.T) {
+	var b Batch
+	for _, id := range []string{"a", "a", "b"} {
+		b.Add(Op{Kind: Trim, Key: mqtt.SessionKey{ClientID: strings.Repeat(id, shortClientID+2000)}})
+	}
+	if want := 3*opSize + 2*2000; b.Size() != want {
 		t.Errorf("%d bytes, want %d", b.Size(), want)
 	}
 }

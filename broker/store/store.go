@@ -256,6 +256,9 @@ func (b *Batch) Size() (n int) {
 	return n
 }
 
+// shortClientID is the length in bytes of a client identifier that opSize includes.
+const shortClientID = 64
+
 // MaxRewrite is the largest mqtt.Message.Size of an entry that a store may write again for an Assign.
 const MaxRewrite = 16 << 10
 
@@ -281,6 +284,9 @@ func (b *Batch) Sizes(f func(mountpoint string, bytes int)) {
 			series, n = mountpoint, 0
 		}
 		n += opSize
+		if long := len(op.Key.ClientID) - shortClientID; long > 0 && (i == 0 || op.Key != b.Ops[i-1].Key) {
+			n += long // an entry of a replicated log has it once for each series of changes of a session
+		}
 		if op.Kind == Assign && op.Entry.Delivery.QoS == mqtt.AtLeastOnce && op.Entry.Message != nil && op.Entry.Message.Size() <= MaxRewrite {
 			n += op.Entry.Message.Size()
 		}

@@ -68,7 +68,7 @@ type Ledger struct {
 	// DiskRoom returns the bytes that CheckDisk divides, for a tenant or for others; negative = no shares apply. The rules of
 	// IsTenant hold for it too.
 	DiskRoom func(tenant bool) int64
-	// ShortDisk is the method of pressure.Watch: the free bytes and min_free_disk, or zeros if there is plenty of space. The rules
+	// ShortDisk is pressure.Watch.ShortDiskOfTenants: the free bytes and min_free_disk, or zeros if there is plenty of space. The rules
 	// of IsTenant hold for it too.
 	ShortDisk func() (free, minFree int64)
 

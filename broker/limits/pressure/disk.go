@@ -68,11 +68,13 @@ type space struct {
 	reserve          atomic.Int64 // minimum of need, set by Reserve
 	size, free, need atomic.Int64 // bytes in all, free, and to be kept free
 	uncapped         atomic.Int64 // see DiskReserve.of; the space that tenants share grows with the disk
+	snapshot         atomic.Int64 // of SetSnapshotSize
+	hasTenants       atomic.Pointer[func() bool]
 	storing          atomic.Int64 // total of Storing
 	stored           atomic.Int64 // total of Stored
 	counted          atomic.Int64 // stored at the last sample
 	sampled          atomic.Int64 // storing at the last sample
-	scarce           atomic.Bool  // less than need and Watch.zone were left at the last sample
+	scarce           atomic.Bool  // less than need, Watch.zone and Watch.snapshotRoom were left at the last sample
 	low, full        atomic.Bool
 	requested        atomic.Bool // the next sample includes the disk
 }
@@ -162,7 +164,7 @@ func (w *Watch) sampleDisk() {
 	d.sampled.Store(looked)
 	d.counted.Store(counted)
 	left := d.left()
-	w.setScarce(left < need+w.zone())
+	w.setScarce(left < need+w.zone()+w.snapshotRoom())
 	d.low.Store(left < need)
 	d.full.Store(left < need/2)
 	if left >= need {
@@ -198,7 +200,7 @@ func (w *Watch) Room() (queues, sessions int64) {
 // DiskRoom is Room for spools and retained messages, and -1 without a store on disk. Below min_free_disk the store still takes
 // retained QoS 0 messages. Tenants then share a hundredth of it, so that a large one cannot prolong a short dip.
 func (w *Watch) DiskRoom(tenant bool) int64 {
-	if w == nil || !w.space.scarce.Load() || w.space.reserve.Load() == 0 {
+	if w == nil || !w.space.scarce.Load() || w.space.reserve.Load() == 0 || !tenant && w.ShortForTenantsOnly() {
 		return -1
 	}
 	room, _ := w.Room()
@@ -210,12 +212,54 @@ func (w *Watch) DiskRoom(tenant bool) int64 {
 
 // ShortDisk returns the free bytes and min_free_disk while less than zone is free above it. Otherwise, and without a store on
 // disk, both are 0. If zone is more than min_free_disk, both are higher by the difference, so that all margins are parts of zone.
-func (w *Watch) ShortDisk() (free, minFree int64) {
+func (w *Watch) ShortDisk() (free, minFree int64) { return w.shortDisk(false) }
+
+// ShortDiskOfTenants is ShortDisk for what tenants may store. The room for a snapshot does not count as free above the margin,
+// so tenants that store much stop earlier. The others keep the whole margin.
+func (w *Watch) ShortDiskOfTenants() (free, minFree int64) { return w.shortDisk(true) }
+
+func (w *Watch) shortDisk(ofTenants bool) (free, minFree int64) {
 	if w == nil || !w.space.scarce.Load() || w.space.reserve.Load() == 0 {
 		return 0, 0
 	}
 	zone := w.zone()
-	return w.space.left() - w.MinDisk() + zone, zone
+	free = w.space.left() - w.MinDisk() + zone
+	if ofTenants {
+		free = min(free, max(free-w.snapshotRoom(), zone+zone/2))
+	}
+	if free >= 2*zone {
+		return 0, 0
+	}
+	return free, zone
+}
+
+// ShortForTenantsOnly reports whether space is scarce only because of the room for a snapshot. w may be nil.
+func (w *Watch) ShortForTenantsOnly() bool {
+	_, zone := w.ShortDisk()
+	return w != nil && zone == 0 && w.space.scarce.Load() && w.space.reserve.Load() > 0
+}
+
+// SetSnapshotSize records the bytes that a snapshot may still need on this machine. A replica that has fallen behind receives a snapshot of that size
+// before it deletes its old files. w may be nil.
+func (w *Watch) SetSnapshotSize(bytes int64) {
+	if w != nil {
+		w.space.snapshot.Store(bytes)
+	}
+}
+
+// SetTenants sets the function that reports whether the broker has tenants. It must not block. w may be nil.
+func (w *Watch) SetTenants(exist func() bool) {
+	if w != nil {
+		w.space.hasTenants.Store(&exist)
+	}
+}
+
+// snapshotRoom returns the bytes that tenants must leave free for a snapshot.
+func (w *Watch) snapshotRoom() int64 {
+	if exist := w.space.hasTenants.Load(); exist != nil && (*exist)() {
+		return w.space.snapshot.Load()
+	}
+	return 0
 }
 
 // SpareDisk samples the disk, and returns the bytes that can be written before space is short, as by ShortDisk. It may be negative.
@@ -261,7 +305,7 @@ func (w *Watch) SetDisk(free, need int64) {
 	d.free.Store(free)
 	d.need.Store(need)
 	d.counted.Store(d.storing.Load())
-	w.setScarce(free < need+w.zone())
+	w.setScarce(free < need+w.zone()+w.snapshotRoom())
 	d.low.Store(free < need)
 	d.full.Store(free < need/2)
 }

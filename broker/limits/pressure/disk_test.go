@@ -147,3 +147,24 @@ func TestShortDisk_Clustered(t *testing.T) {
 		}
 	}
 }
+
+// TestShortDisk_Snapshot: tenants reach the margin when a snapshot would just fit above it. Nothing else is short of space then.
+func TestShortDisk_Snapshot(t *testing.T) {
+	const gb = 1 << 30
+	w, tenants := NewFixed(0, 0), false
+	w.Reserve(MinDiskReserve)
+	w.SetTenants(func() bool { return tenants })
+	w.SetSnapshotSize(10 * gb)
+	if w.SetDisk(5*gb, gb); w.DiskRoom(false) >= 0 {
+		t.Error("space is scarce without tenants")
+	}
+	tenants = true
+	for free, want := range map[int64]struct{ all, tenants int64 }{
+		12 * gb: {0, 0}, 12*gb - 1: {0, 2*gb - 1}, 11*gb + gb/2: {0, gb + gb/2}, 5 * gb: {0, gb + gb/2}, gb + 1: {gb + 1, gb + 1}} {
+		w.SetDisk(free, gb)
+		all, _ := w.ShortDisk()
+		if got, _ := w.ShortDiskOfTenants(); got != want.tenants || all != want.all || (w.DiskRoom(true) >= 0) != (got > 0) || (w.DiskRoom(false) >= 0) != (all > 0) {
+			t.Errorf("with %d bytes free: %d, and %d for tenants; want %+v", free, all, got, want)
+		}
+	}
+}

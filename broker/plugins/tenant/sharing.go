@@ -11,6 +11,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin/diagnose"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/conf/tlsconfig"
 	"github.com/lunemq/lunemq/conf/value"
@@ -167,7 +168,7 @@ func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.F
 			warn(setting+" admits anybody to the tenant "+l.Mountpoint, anonymousRemedy)
 		}
 	}
-	return slices.Concat(list, examinePinned(host, cfg), examineMemory(host))
+	return slices.Concat(list, examinePinned(host, cfg), examineMemory(host), examineDisk(host))
 }
 
 // examineMemory reports a memory_limit that leaves no room for the minimum amounts that every tenant gets, or for their max_memory. host may be nil.
@@ -194,4 +195,28 @@ func examineMemory(host *broker.Host) (list []diagnose.Finding) {
 			fmt.Sprintf("give each a max_memory, with a sum of at most %d MB, or raise memory_limit", safe>>20))
 	}
 	return list
+}
+
+// examineDisk reports the tenants that can leave the others little disk space for their queues. host may be nil.
+func examineDisk(host *broker.Host) []diagnose.Finding {
+	if host == nil || len(host.Tenants().All()) < 2 {
+		return nil
+	}
+	var unlimited []string
+	for mountpoint, account := range host.Tenants().All() {
+		if account.Limits().QueuedBytes == tenancy.Unlimited {
+			unlimited = append(unlimited, mountpoint)
+		}
+	}
+	if len(unlimited) == 0 {
+		return nil
+	}
+	slices.Sort(unlimited)
+	names := strings.Join(unlimited[:min(len(unlimited), 3)], ", ")
+	if len(unlimited) > 3 {
+		names += fmt.Sprintf(" and %d more", len(unlimited)-3)
+	}
+	return []diagnose.Finding{{Check: "tenants", What: "max_queued_bytes", State: diagnose.Warning,
+		Text:   "the queues of " + names + " can fill the disk, and those of the other tenants then drop messages below their limits",
+		Remedy: "give each tenant a max_queued_bytes, with a sum that fits on the disk"}}
 }

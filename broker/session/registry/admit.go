@@ -54,7 +54,7 @@ func (c *Client) hasQuota(d *mqtt.Delivery) bool {
 	}
 	room := int64(-1)
 	if d.Share != nil || c.st.Persistent() || c.st.Recorded() {
-		room, _ = c.reg.room()
+		room = c.reg.queueRoom(c.key.Mountpoint)
 	}
 	return room >= 0
 }
@@ -184,7 +184,7 @@ func (c *Client) overQuota(size int, d *mqtt.Delivery, reserve bool) mqtt.DropRe
 			return mqtt.DropNone
 		}
 	case d.Share != nil && d.Persistent: // it opens the group queue if necessary
-		room, _ = c.reg.room()
+		room = c.reg.queueRoom(c.key.Mountpoint)
 		if room >= 0 && c.storeRoom() < 0 && !c.fitsOnDisk(room) {
 			return mqtt.DropUserFull
 		}

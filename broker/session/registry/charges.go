@@ -168,8 +168,7 @@ func (c *Client) storeRoom() int64 {
 	if !c.st.Persistent() && !c.st.Recorded() && c.st.GroupQueue() == nil {
 		return -1
 	}
-	room, _ := c.reg.room()
-	return room
+	return c.reg.queueRoom(c.key.Mountpoint)
 }
 
 // settle brings the charge for the session's messages up to date, or within a granule of that.

@@ -57,7 +57,7 @@ func (r *Registry) Postpone(it mqtt.Queued, payer mqtt.Principal, b *store.Batch
 
 func (r *Registry) mayPostpone(m *mqtt.Message, payer mqtt.Principal) bool {
 	size := int64(m.Size())
-	room, _ := r.room()
+	room := r.queueRoom(m.Mountpoint)
 	return r.pools.queues.CheckWithin(ledger.Payer(m.Mountpoint, payer), size, room) == nil && r.pools.queues.CheckMargin(m.Mountpoint, size) == nil
 }
 

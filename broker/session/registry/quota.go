@@ -308,6 +308,15 @@ func (r *Registry) memoryShort() bool {
 	return sessions >= 0
 }
 
+// queueRoom returns the bytes that the queued messages of a mountpoint may still take, -1 = unlimited.
+func (r *Registry) queueRoom(mountpoint string) int64 {
+	room, _ := r.room()
+	if room >= 0 && r.ShortForTenantsOnly != nil && r.ShortForTenantsOnly() && r.Tenants.Of(mountpoint) == nil {
+		return -1
+	}
+	return room
+}
+
 // room returns the result of Deps.Room.
 func (r *Registry) room() (queues, sessions int64) {
 	if r.Room == nil {

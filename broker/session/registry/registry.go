@@ -72,6 +72,8 @@ type Deps struct {
 	// Room returns how many bytes queued messages and sessions may still take, -1 = unlimited. It is called
 	// for each stored message; nil = room is never short.
 	Room func() (queues, sessions int64)
+	// ShortForTenantsOnly, if set, reports whether the first result of Room applies only to tenants.
+	ShortForTenantsOnly func() bool
 	// Memory returns max_session_memory and memory_limit in bytes, 0 = unlimited; nil = both are unlimited.
 	Memory func() (sessions, limit int64)
 	// Pace is the method of conn.Server; nil = no pauses.

@@ -73,9 +73,10 @@ func (s *files) compactionBounds() ([][]byte, error) {
 
 // growth has the state of compactIfGrown.
 type growth struct {
-	written int64       // bytes since the last check; owned by the committer
-	busy    atomic.Bool // a check or its compaction is running, and owns base
-	base    int64       // least size of the tables since Open, or since the last such compaction
+	written int64        // bytes since the last check; owned by the committer
+	busy    atomic.Bool  // a check or its compaction is running, and owns base
+	size    atomic.Int64 // the last result of tableBytes
+	base    int64        // least size of the tables since Open, or since the last such compaction
 }
 
 // growthChecks is how often the size is checked while Options.MaxGrowth bytes are written. It is also checked for each time stamp
@@ -108,7 +109,11 @@ func (s *Store) compactAfter(limit int64) error {
 	if before-g.base < limit {
 		return nil
 	}
-	if err := s.CompactWhile(context.Background(), s.options.MayCompact); err != nil {
+	proceed := func() error {
+		s.tableBytes() // there are no other checks meanwhile
+		return s.options.MayCompact()
+	}
+	if err := s.CompactWhile(context.Background(), proceed); err != nil {
 		return err
 	}
 	after := s.tableBytes()
@@ -118,4 +123,13 @@ func (s *Store) compactAfter(limit int64) error {
 	return nil
 }
 
-func (s *Store) tableBytes() int64 { return s.db.Metrics().Total().TablesSize }
+// tableBytes measures the size of the tables.
+func (s *Store) tableBytes() int64 {
+	n := s.db.Metrics().Total().TablesSize
+	s.growth.size.Store(n)
+	return n
+}
+
+// SnapshotSize returns about the bytes of a Snapshot, as of the last check of Options.MaxGrowth, and those that a running Replace has
+// received. It does not block.
+func (s *Store) SnapshotSize() (size, received int64) { return s.growth.size.Load(), s.received.Load() }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -117,7 +118,8 @@ func (s *Store) Replace(r io.Reader) (*Store, error) {
 	dir, old := fs.PathJoin(parent, receivedDir), fs.PathJoin(parent, replacedDir)
 	err := errors.Join(fs.RemoveAll(dir), fs.RemoveAll(old), fs.MkdirAll(dir, 0o700))
 	if err == nil {
-		err = extract(fs, dir, r)
+		defer s.received.Store(0)
+		err = extract(fs, dir, io.TeeReader(r, &s.received))
 	}
 	if err == nil {
 		err = s.check(dir)
@@ -131,6 +133,15 @@ func (s *Store) Replace(r io.Reader) (*Store, error) {
 	}
 	next, opening := Open(s.dir, s.options)
 	return next, errors.Join(err, opening)
+}
+
+// byteCounter counts the bytes that are written to it.
+type byteCounter struct{ atomic.Int64 }
+
+// Write implements io.Writer.
+func (c *byteCounter) Write(p []byte) (int, error) {
+	c.Add(int64(len(p)))
+	return len(p), nil
 }
 
 // check verifies all checksums of a received store, and opens it. It is in stable storage then.

@@ -72,6 +72,7 @@ type files struct {
 	closed       chan struct{} // Close was called
 
 	snapshots atomic.Uint64 // number of Snapshot calls
+	received  byteCounter   // by Replace
 
 	mu            sync.Mutex // guards the fields below
 	readers       int

@@ -39,6 +39,18 @@ func nearlyLow(w *pressure.Watch) bool {
 	return free < minFree+minFree/4
 }
 
+// snapshotRoom returns the bytes of the largest local replica that may need a snapshot, minus those of snapshots that are arriving.
+func (m *Machine) snapshotRoom() int64 {
+	var largest, arrived int64
+	for _, node := range m.nodes() {
+		if len(m.wanted(node)) > 1 {
+			size, received := m.local(node).replica.SnapshotSize()
+			largest, arrived = max(largest, size), arrived+received
+		}
+	}
+	return max(0, largest-arrived)
+}
+
 // disks are those of all machines, as this one knows them at a moment.
 type disks map[membership.Node]disk
 

@@ -53,6 +53,9 @@ func (c *Replica) Scrub(ctx context.Context, pause func(bytes int64)) error {
 // Damage describes the damage that was found in the replica, also before a restart; "" = none.
 func (c *Replica) Damage() string { return c.store.Load().Damage() }
 
+// SnapshotSize is pebblestore.Store.SnapshotSize.
+func (c *Replica) SnapshotSize() (size, received int64) { return c.store.Load().SnapshotSize() }
+
 // Failed returns the error that has made the replica's store fail, nil while it works.
 func (c *Replica) Failed() error { return c.store.Load().Failed() }
 
