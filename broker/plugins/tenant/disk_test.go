@@ -180,3 +180,28 @@ func TestDiskMargin_RetainedCursor(t *testing.T) {
 		}
 	})
 }
+
+// TestDiskMargin_Snapshot: the room for a snapshot stops the queues of a tenant, and no others.
+func TestDiskMargin_Snapshot(t *testing.T) {
+	for tenantName, drops := range map[string]bool{"acme": true, "beta": false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := pressure.NewFixed(0, 0)
+			w.Reserve(1)
+			b := brokertest.Start(t, brokertest.Options{Network: &pipes{make(chan net.Conn), make(chan struct{})}, Pressure: w,
+				Plugins: []broker.Plugin{tenant.Plugin()}, Set: []string{"listener.tcp.default.mountpoint=acme", "max_offline_messages=-1"}})
+			says(t, b, "tenant add mountpoint="+tenantName, "Done")
+			away, _ := b.Connect(persistent("s"))
+			away.Subscribe(mqtt.AtLeastOnce, "a")
+			away.Close()
+			p, _ := b.Connect(clean("p"))
+			w.SetSnapshotSize(2 * minFreeDisk)
+			for range 3 * minFreeDisk / 10_000 {
+				w.SetDisk(3*minFreeDisk, minFreeDisk)
+				p.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 10_000)})
+			}
+			if n := b.Metrics.Dropped(int(mqtt.DropUserFull)).Count(); (n > 0) != drops {
+				t.Errorf("with the tenant %s, acme has lost %d messages", tenantName, n)
+			}
+		})
+	}
+}

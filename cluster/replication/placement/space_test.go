@@ -221,3 +221,25 @@ func TestMachine_FullAndUnusable(t *testing.T) {
 		})
 	}
 }
+
+// TestMachine_SnapshotRoom: each machine tells its disk's watch the size of its largest replica.
+func TestMachine_SnapshotRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		defer s.close()
+		s.found(3)
+		s.await(3)
+		s.put(1, 0)
+		if err := s.all[1].local(1).replica.Sync(); err != nil {
+			t.Fatal(err)
+		}
+		w := s.all[1].space
+		w.Reserve(1)
+		w.SetTenants(func() bool { return true })
+		<-time.After(2 * interval)
+		w.SetDisk(2<<30, 1<<30)
+		if !w.ShortForTenantsOnly() {
+			t.Error("no room is kept")
+		}
+	})
+}
