@@ -236,7 +236,8 @@ func begin(t *testing.T) *Server {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	s := &Server{Port: Port(t), t: t, dir: dir, User: "lunemq", Password: password, Database: "postgres"}
-	s.env = []string{"PATH=" + os.Getenv("PATH"), "LC_ALL=C", "HOME=" + dir}
+	// At its start, MariaDB deletes all temporary tables in TMPDIR, also those of other servers.
+	s.env = []string{"PATH=" + os.Getenv("PATH"), "LC_ALL=C", "HOME=" + dir, "TMPDIR=" + dir}
 	t.Cleanup(s.Stop)
 	return s
 }
