@@ -192,4 +192,7 @@ func TestCompressedBacklogTakesSeveralFetches(t *testing.T) {
 		r.kafka.Produce("a", "k", strings.Repeat("x", 1<<20))
 	}
 	r.commits(12)
+	if n := r.kafka.Departures(); n > 0 {
+		t.Errorf("the source has left its group %d times: a full fetch is no failure", n)
+	}
 }

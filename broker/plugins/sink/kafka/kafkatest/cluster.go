@@ -1,6 +1,7 @@
 package kafkatest
 
 import (
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -12,8 +13,9 @@ import (
 type Cluster struct {
 	Address string // HOST:PORT
 
-	t      *testing.T
-	client *kgo.Client
+	t          *testing.T
+	client     *kgo.Client
+	departures atomic.Int64
 }
 
 // Start starts a cluster whose topics each have a number of partitions.
@@ -25,6 +27,10 @@ func Start(t *testing.T, partitions int32, topics ...string) *Cluster {
 	}
 	t.Cleanup(server.Close)
 	c := &Cluster{Address: server.ListenAddrs()[0], t: t}
+	server.ControlKey(kmsg.LeaveGroup.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		c.departures.Add(1)
+		return nil, nil, false
+	})
 	if c.client, err = kgo.NewClient(kgo.SeedBrokers(c.Address), kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(32<<20)); err != nil {
 		t.Fatal(err)
 	}
@@ -63,3 +69,6 @@ func (c *Cluster) Committed(group string) (sum int64) {
 	}
 	return sum
 }
+
+// Departures returns how often a member has left its group.
+func (c *Cluster) Departures() int64 { return c.departures.Load() }
