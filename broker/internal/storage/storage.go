@@ -28,6 +28,7 @@ func Options(watch *pressure.Watch, alarms *alarm.List) pebblestore.Options {
 		}
 	}}
 	o.MayCompact = func() error { return roomToCompact(watch) }
+	o.Lagging = watch.NoteLag
 	o.MaxGrowth = func() int64 {
 		if watch.DiskSize() == 0 {
 			return 0

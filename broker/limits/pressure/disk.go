@@ -70,11 +70,12 @@ type space struct {
 	uncapped         atomic.Int64 // see DiskReserve.of; the space that tenants share grows with the disk
 	snapshot         atomic.Int64 // of SetSnapshotSize
 	hasTenants       atomic.Pointer[func() bool]
-	storing          atomic.Int64 // total of Storing
-	stored           atomic.Int64 // total of Stored
-	counted          atomic.Int64 // stored at the last sample
-	sampled          atomic.Int64 // storing at the last sample
-	scarce           atomic.Bool  // less than need, Watch.zone and Watch.snapshotRoom were left at the last sample
+	storing          atomic.Int64              // total of Storing
+	stored           atomic.Int64              // total of Stored
+	counted          atomic.Int64              // stored at the last sample
+	sampled          atomic.Int64              // storing at the last sample
+	lagged           atomic.Pointer[time.Time] // the last call of NoteLag, nil if that was long ago
+	scarce           atomic.Bool               // less than need, Watch.zone and Watch.snapshotRoom were left at the last sample
 	low, full        atomic.Bool
 	requested        atomic.Bool // the next sample includes the disk
 }
@@ -277,10 +278,29 @@ func (w *Watch) zone() int64 {
 	return max(w.MinDisk(), w.space.uncapped.Load(), minZone*w.space.reserve.Load())
 }
 
+// lagRest is DiskRest for a second after NoteLag. It limits a tenant to 1 MB a second, which is less than the store frees at worst.
+const lagRest = 4 * time.Second
+
+// NoteLag records that a store frees the messages of deleted sessions more slowly than it is written to. w may be nil.
+func (w *Watch) NoteLag() {
+	if w != nil {
+		w.space.lagged.Store(new(time.Now()))
+	}
+}
+
 // DiskRest returns how long the commits of tenants count after their end: from 0 at 1.5 times min_free_disk to a second at 1.25 times.
 // Writes that replace data are not refused there, and must leave compactions the time to free its space. In a cluster, the writes of all
-// nodes reach this disk several times, so it is clusterStores times as long.
+// nodes reach this disk several times, so it is clusterStores times as long. See also lagRest.
 func (w *Watch) DiskRest() time.Duration {
+	if w == nil {
+		return 0
+	}
+	if at := w.space.lagged.Load(); at != nil {
+		if time.Since(*at) < time.Second {
+			return lagRest
+		}
+		w.space.lagged.CompareAndSwap(at, nil)
+	}
 	free, minFree := w.ShortDisk()
 	if minFree == 0 {
 		return 0
@@ -315,6 +335,14 @@ func (w *Watch) FreeDisk() int64 { return w.space.free.Load() }
 
 // DiskSize returns the size in bytes of that file system.
 func (w *Watch) DiskSize() int64 { return w.space.size.Load() }
+
+// UsedDisk returns the bytes of that file system that are not free. w may be nil.
+func (w *Watch) UsedDisk() int64 {
+	if w == nil {
+		return 0
+	}
+	return max(0, w.DiskSize()-w.FreeDisk())
+}
 
 // MinDisk returns the bytes to keep free, at the last sample.
 func (w *Watch) MinDisk() int64 { return w.space.need.Load() }

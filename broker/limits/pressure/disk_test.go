@@ -168,3 +168,17 @@ func TestShortDisk_Snapshot(t *testing.T) {
 		}
 	}
 }
+
+func TestDiskRest_Lag(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewFixed(0, 0)
+		w.NoteLag()
+		if got := w.DiskRest(); got != lagRest {
+			t.Errorf("got %v", got)
+		}
+		<-time.After(time.Second)
+		if got := w.DiskRest(); got != 0 {
+			t.Errorf("a second later: %v", got)
+		}
+	})
+}

@@ -186,7 +186,7 @@ func (s *Store) apply(l *commitQueue, g *group) (err error) {
 	}
 	if s.options.MaxGrowth != nil {
 		limit := s.options.MaxGrowth()
-		s.plan.debt.wrote(int64(l.bytes), limit/2)
+		s.keepUp(int64(l.bytes), limit)
 		s.compactIfGrown(int64(s.plan.b.Len()), limit)
 	}
 	if err := s.stamp(); err != nil {

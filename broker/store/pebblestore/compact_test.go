@@ -197,3 +197,51 @@ func TestMaxGrowth_SmallCommitsAfterDeletion(t *testing.T) {
 		}
 	})
 }
+
+// TestMaxGrowth_Lagging: writers are told to slow down before commits wait for reclaim, and no longer once it has caught up.
+func TestMaxGrowth_Lagging(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lagging := false
+		s := open(t, "store", Options{FS: vfs.NewMem(), MaxGrowth: func() int64 { return 1 << 20 }, MayCompact: func() error { return ErrClosed },
+			Lagging: func() { lagging = true }})
+		s.syncAfter = time.Hour // the committer stays idle
+		synctest.Wait()
+		apply := func(ops ...store.Op) (lags bool, freed int) {
+			var q commitQueue
+			q.add(&store.Batch{Ops: ops}, nil, (&store.Batch{Ops: ops}).Size())
+			before := len(s.plan.deleted)
+			lagging = false
+			if err := s.apply(&q, &group{}); err != nil {
+				t.Fatal(err)
+			}
+			return lagging, before - len(s.plan.deleted)
+		}
+		const sessions = 20
+		var puts, adds, drops []store.Op
+		for i := range sessions {
+			puts, drops = append(puts, put(key(i))), append(drops, drop(key(i)))
+		}
+		for n := range uint64(reclaimLimit) {
+			m := message(1)
+			for i := range sessions {
+				adds = append(adds, add(key(i), n+1, m))
+			}
+		}
+		if lags, _ := apply(append(puts, adds...)...); lags {
+			t.Error("it lags without a deleted session")
+		}
+		apply(append(drops, put(key(-1)))...)
+		if lags, _ := apply(add(key(-1), 1, message(400<<10))); !lags {
+			t.Error("a large write is not reported")
+		}
+		for lags := true; lags; {
+			var freed int
+			if lags, freed = apply(); freed != 1 {
+				t.Fatalf("a commit has waited for %d deleted sessions, want 1", freed)
+			}
+		}
+		if len(s.plan.deleted) == 0 {
+			t.Error("it lags until all is freed")
+		}
+	})
+}

@@ -51,9 +51,12 @@ type Options struct {
 	Replica bool
 	// NoCompactions is for a store that is only read, and so must not need more space.
 	NoCompactions bool
-	// MaxGrowth, if set, returns by how many bytes the store may grow before it compacts itself entirely; 0 = no limit. After half as
-	// many, freeing the messages of deleted sessions takes precedence over the speed of commits. It is called for each commit, and must not block.
+	// MaxGrowth, if set, returns by how many bytes the store may grow before it compacts itself entirely; 0 = no limit. Once writes are
+	// half as many ahead of it, freeing the messages of deleted sessions takes precedence over the speed of commits. It is called for each commit,
+	// and must not block.
 	MaxGrowth func() int64
+	// Lagging, if set, is called for each commit while they are an eighth of MaxGrowth ahead. It must not block.
+	Lagging func()
 	// MayCompact must be set with MaxGrowth. It is called before each step of such a compaction, and an error ends that.
 	MayCompact func() error
 	// FS is the file system. Default Disk().

@@ -18,16 +18,28 @@ const (
 // reclaimDebt makes reclaim keep up with writers. The messages of deleted sessions count towards no quota, so they could
 // otherwise fill the disk.
 type reclaimDebt struct {
-	written int64 // bytes since there was nothing to reclaim
-	owed    int64 // bytes that reclaim must free in the next group
+	lag  int64 // bytes that were written since there was nothing to reclaim, less those that reclaim has freed; never negative
+	owed int64 // bytes that reclaim must free in the next group
 }
 
-// wrote counts the bytes of a group's batches. Beyond an allowance, the next group must free twice as much; 0 = no limit.
+// wrote counts the bytes of a group's batches. If the lag exceeds an allowance, the next group must free twice as much; 0 = no limit.
 // Later groups owe nothing for it, so small commits are fast again as soon as the large ones end.
 func (d *reclaimDebt) wrote(bytes, allowance int64) {
-	d.written, d.owed = d.written+bytes, 0
-	if allowance > 0 && d.written > allowance {
+	d.lag, d.owed = d.lag+bytes, 0
+	if allowance > 0 && d.lag > allowance {
 		d.owed = 2 * bytes
+	}
+}
+
+func (d *reclaimDebt) freed(bytes int64) { d.lag, d.owed = max(0, d.lag-bytes), max(0, d.owed-bytes) }
+
+// keepUp counts a group of so many bytes against the result of Options.MaxGrowth. Paying the debt delays all commits, so writers are
+// first asked to slow down.
+func (s *Store) keepUp(bytes, limit int64) {
+	d := &s.plan.debt
+	d.wrote(bytes, limit/2)
+	if limit > 0 && d.lag > limit/8 && len(s.plan.deleted) > 0 && s.options.Lagging != nil {
+		s.options.Lagging()
 	}
 }
 
@@ -37,7 +49,7 @@ func (p *plan) reclaim() error {
 		read := p.refs.read
 		n, err := p.reclaimStep()
 		total += n + 1
-		p.debt.owed = max(0, p.debt.owed-int64(n+1)*referenceBytes-(p.refs.read-read))
+		p.debt.freed(int64(n+1)*referenceBytes + p.refs.read - read)
 		if err != nil || p.debt.owed == 0 || total >= overdueLimit || p.refs.read >= enough {
 			return err
 		}
