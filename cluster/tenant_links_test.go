@@ -19,7 +19,7 @@ import (
 
 // TestLink_CreditReturns: the names of a publisher count in the size of its messages, but do not cross the link.
 func TestLink_CreditReturns(t *testing.T) {
-	for mountpoint, row := range map[string]struct{ nameBytes, messages int }{"acme": {2000, 2500}, "": {60_000, 600}} {
+	for mountpoint, row := range map[string]struct{ nameBytes, messages int }{"named": {2000, 2500}, "": {60_000, 600}} {
 		for qos := range mqtt.ExactlyOnce + 1 {
 			synctest.Test(t, func(t *testing.T) {
 				x, _, _ := twoTenants(t, "max_client_id_size=65535")

@@ -95,12 +95,66 @@ func TestTenants_HandoffQueueKeepsTheDiskMargin(t *testing.T) {
 		x.Node(2).Kill()
 		scenario.Quiesce()
 		x.Node(1).Ledger.ShortDisk = func() (free, minFree int64) { return 5_000_000, 4_000_000 }
-		payload := strings.Repeat("x", 20_000)
-		scenario.PublishEach(t, acme.pub, slices.Repeat([]string{payload}, 60)...)
-		scenario.PublishEach(t, beta.pub, payload)
+		n := accepted(acme.pub, mqtt.ExactlyOnce, 60)
+		scenario.PublishEach(t, beta.pub, strings.Repeat("x", 20_000))
 		if pool := poolOf(x.Node(1), "handoff."+x.Node(2).Name); pool.UsedIn("acme") > 250_000 || pool.UsedIn("beta") == 0 {
 			t.Errorf("the tenants have %d and %d bytes", pool.UsedIn("acme"), pool.UsedIn("beta"))
 		}
+		x.Node(2).Start()
+		scenario.Converge(x)
+		expectAllAccepted(t, x.Node(2), "acme-c", n, 60)
+	})
+}
+
+// accepted publishes n messages of 20 kB, and returns the number of those that were not refused.
+func accepted(pub *brokertest.Client, qos mqtt.QoS, n int) (count int) {
+	for range n {
+		if !pub.Publish(packet.Publish{Topic: "a", QoS: qos, Payload: make([]byte, 20_000)}).IsError() {
+			count++
+		}
+		scenario.Sleep(10 * time.Millisecond)
+	}
+	return count
+}
+
+// expectAllAccepted checks that a session has the accepted messages, and that these are some of those that were sent.
+func expectAllAccepted(t *testing.T, n *clustertest.Node, id string, accepted, sent int) {
+	t.Helper()
+	c, _ := n.Connect(scenario.Persistent(id))
+	if got := len(scenario.ReceiveAll(t, c)); got != accepted || accepted == 0 || accepted == sent {
+		t.Errorf("%d of %d messages were accepted, and %d arrive", accepted, sent, got)
+	}
+}
+
+// TestTenants_CrowdedOutOfTheHandoffQueue: only the tenant that has filled it loses messages.
+func TestTenants_CrowdedOutOfTheHandoffQueue(t *testing.T) {
+	for _, qos := range []mqtt.QoS{mqtt.AtLeastOnce, mqtt.ExactlyOnce} {
+		synctest.Test(t, func(t *testing.T) {
+			x, acme, beta := twoTenants(t, "cluster.spill_limit=1MB")
+			x.Node(2).Kill()
+			scenario.Quiesce()
+			if n := accepted(acme.pub, qos, 60); n != 60 {
+				t.Errorf("%d messages are accepted with drop_new", n)
+			}
+			n := accepted(beta.pub, qos, 20)
+			x.Node(2).Start()
+			scenario.Converge(x)
+			expectAllAccepted(t, x.Node(2), "beta-c", n, 20)
+		})
+	}
+}
+
+// TestTenants_CrowdedOutOfAnotherNode: the disk is short only at the subscriber's node.
+func TestTenants_CrowdedOutOfAnotherNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _, beta := twoTenants(t)
+		beta.sub.Close()
+		scenario.Quiesce()
+		short := x.Node(2)
+		short.Ledger.ShortDisk = func() (free, minFree int64) { return 5_000_000, 4_000_000 }
+		short.Registry.Room = func() (queues, sessions int64) { return 1_000_000, -1 }
+		short.Registry.UsedDisk = func() int64 { return 1 << 30 }
+		expectAllAccepted(t, short, "beta-c", accepted(beta.pub, mqtt.AtLeastOnce, 100), 100)
 	})
 }
 

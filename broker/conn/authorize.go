@@ -507,10 +507,20 @@ func (s *Server) Unstorable(qos mqtt.QoS, remembers func() bool, m *mqtt.Message
 	if err != nil && (qos != mqtt.ExactlyOnce || !remembers()) {
 		err = s.Router.Refused(m, b, s.Store)
 	}
-	if err != nil || s.Tenants.WhenFull(m.Mountpoint) != tenancy.Refuse || s.diverted(m) {
+	if err != nil || s.diverted(m) {
 		return err
 	}
-	return s.Router.Admit(m, b)
+	return s.CheckQueues(m, b)
+}
+
+// CheckQueues is router.Router.Admit, if a queue could refuse the publisher of a QoS 1 or 2 message. That happens with queue_when_full = refuse,
+// and to a tenant that is short of room because of others.
+func (s *Server) CheckQueues(m *mqtt.Message, b *router.Batch) error {
+	if s.Tenants.WhenFull(m.Mountpoint) == tenancy.Refuse ||
+		s.Tenants.Of(m.Mountpoint) != nil && (s.Registry.CrowdedOut(m.Mountpoint) || s.Router.NodeMayRefuse(m, maxAckedBurst, b)) {
+		return s.Router.Admit(m, b)
+	}
+	return nil
 }
 
 // errRetained is why a message cannot be retained.

@@ -428,7 +428,7 @@ func (s *Server) exceedsProperties(m *mqtt.Message) bool {
 }
 
 var longClientID = hook.Verdict{Decision: hook.Deny, Code: mqtt.ClientIdentifierNotValid,
-	Reason: fmt.Sprintf("a client identifier of a tenant may have %d bytes", tenancy.MaxKey)}
+	Reason: fmt.Sprintf("a client identifier of a tenant may have %d bytes", tenancy.MaxClientID)}
 
 // maxTenantUser limits a user name, in bytes. Each queued message and each row of the ledger keeps the name of its principal in memory,
 // also after the user is deleted.
@@ -441,7 +441,7 @@ var longUsername = hook.Verdict{Decision: hook.Deny, Code: mqtt.BadUserNameOrPas
 func (s *Server) refuseNames(c *hook.Client) *hook.Verdict {
 	switch {
 	case s.Tenants.Of(c.Key.Mountpoint) == nil:
-	case len(c.Key.ClientID) > tenancy.MaxKey:
+	case len(c.Key.ClientID) > tenancy.MaxClientID:
 		return &longClientID
 	case len(c.Username) > maxTenantUser:
 		return &longUsername

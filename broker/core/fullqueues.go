@@ -13,8 +13,8 @@ import (
 	"github.com/lunemq/lunemq/broker/session/registry"
 )
 
-// With queue_when_full = refuse, a node tells the others which of its subscriptions have full queues, so that they refuse
-// publishers, too. Holding the messages back on the link instead would stop those of all other clients.
+// A node tells the others which of its subscriptions have full queues that refuse publishers, so that they refuse
+// them, too. Holding the messages back on the link instead would stop those of all other clients.
 const (
 	fullQueuesService = "full_queues"
 	// The list is repeated until it is empty, and expires if its node falls silent.

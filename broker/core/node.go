@@ -152,10 +152,13 @@ func (n *Node) Publish(ctx context.Context, m *mqtt.Message, done func(error)) e
 // dueDeliveries is the number of deliveries after which a commit of PublishDue ends.
 const dueDeliveries = 5000
 
+// dueAdmitted is their size in bytes for queues that may refuse. All are checked before the first is queued, so they may need the overflow reserve.
+const dueAdmitted = 256 << 10
+
 // PublishDue publishes some of the entries of a lane, in the commit that removes them, and returns
 // their number. Those that their publisher may no longer publish are dropped. Expiry intervals begin now.
 // It waits for the commits of the lane's tenant. It returns an error while the node could not acknowledge a client's message,
-// or while the next message would take the tenant beyond its share of the disk.
+// or while the next message would take the tenant beyond its share of the disk, or its publisher would be refused for a queue.
 func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 	b := n.broker
 	err := cmp.Or(b.Server.InTenantTurn(ctx, lane.Mountpoint, func() {}), b.Store.Refuses(true))
@@ -169,19 +172,28 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 		return 0, err
 	}
 	published, deliveries, matches := 0, 0, new(router.Batch)
-	var growth int64
-	var noDisk error
+	var growth, admitted int64
+	var noRoom error
 	var pause time.Duration
 	fits := func(e spool.Entry) bool {
-		if b.Ledger.DiskIsShort() && b.Tenants.Of(lane.Mountpoint) != nil {
-			growth += int64(max(0, b.Router.RecordedBytes(e.Message)-e.Message.Size())) // the space of the entry becomes free
-			noDisk = b.Ledger.CheckDisk(lane.Mountpoint, ledger.Mountpoint(lane.Mountpoint), growth)
-		}
-		if noDisk != nil || deliveries >= dueDeliveries {
+		if deliveries >= dueDeliveries || admitted >= dueAdmitted {
 			return false
 		}
-		deliveries += b.Router.Fanout(e.Message, matches)
-		return true
+		tenant := b.Tenants.Of(lane.Mountpoint) != nil
+		if tenant && b.Ledger.DiskIsShort() {
+			growth += int64(max(0, b.Router.RecordedBytes(e.Message)-e.Message.Size())) // the space of the entry becomes free
+			noRoom = b.Ledger.CheckDisk(lane.Mountpoint, ledger.Mountpoint(lane.Mountpoint), growth)
+		}
+		receivers := b.Router.Fanout(e.Message, matches)
+		if tenant && noRoom == nil && e.Message.QoS > mqtt.AtMostOnce {
+			noRoom = b.Server.CheckQueues(e.Message, matches)
+			if matches.Admitted() {
+				admitted += int64(receivers * e.Message.Size())
+				matches = new(router.Batch)
+			}
+		}
+		deliveries += receivers
+		return noRoom == nil
 	}
 	err = lane.Release(time.Now(), fits, func(due []spool.Entry, removal *store.Batch) error {
 		now, batch := time.Now(), router.Batch{Store: *removal}
@@ -208,7 +220,7 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 	})
 	retry.Sleep(ctx, pause)
 	if published == 0 {
-		return 0, cmp.Or(err, noDisk)
+		return 0, cmp.Or(err, noRoom)
 	}
 	return published, err
 }

@@ -49,9 +49,12 @@ func (a *Account) AwaitCommits(ctx context.Context) error {
 	return nil
 }
 
-// MaxKey is the length in bytes of a tenant's client identifiers, topic filters and retained topics. They are keys in the
+// MaxKey is the length in bytes of a tenant's topic filters and retained topics. They are keys in the
 // stores of all nodes, whose indexes and manifests repeat them.
 const MaxKey = 2 << 10
+
+// MaxClientID is the length in bytes of a tenant's client identifiers. One commit of a replicated store has those of all receivers of a message.
+const MaxClientID = 256
 
 // Rest is called at the end of a commit, while its bytes still count. It keeps them in Surcharge for some time, which is at least Accounts.DiskRest.
 func (a *Account) Rest(bytes int64, began time.Time) { a.rest(bytes, began, 0) }

@@ -7,13 +7,16 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/delayed"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
 )
 
@@ -33,7 +36,7 @@ func inDiskMargin(t *testing.T, limits string, f func(t *testing.T, b *brokertes
 			w.Reserve(1)
 			w.SetDisk(freeDisk, minFreeDisk)
 			b := brokertest.Start(t, brokertest.Options{Network: &pipes{make(chan net.Conn), make(chan struct{})}, Pressure: w,
-				Plugins: []broker.Plugin{tenant.Plugin()}, Set: []string{"listener.tcp.default.mountpoint=acme"}})
+				Plugins: []broker.Plugin{tenant.Plugin(), delayed.Plugin()}, Set: []string{"listener.tcp.default.mountpoint=acme"}})
 			if want < 30 {
 				says(t, b, "tenant add mountpoint=acme "+limits, "Done")
 			}
@@ -80,6 +83,72 @@ func TestDiskMargin_Queues(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestDiskMargin_CrowdedOut: a tenant that has not filled the disk itself loses no acknowledged message to the margin.
+func TestDiskMargin_CrowdedOut(t *testing.T) {
+	for _, choice := range []string{"drop_new", "drop_oldest", "refuse"} {
+		for _, limits := range []string{"max_queued_bytes=100MB", "max_queued_bytes=unlimited"} {
+			inDiskMargin(t, limits+" queue_when_full="+choice, func(t *testing.T, b *brokertest.Broker, want int) {
+				if strings.HasSuffix(limits, "unlimited") {
+					b.Registry.UsedDisk = func() int64 { return 1 << 30 }
+				}
+				away, _ := b.Connect(persistent("s"))
+				away.Subscribe(mqtt.AtLeastOnce, "a")
+				away.Close()
+				p, _ := b.Connect(clean("p"))
+				expectAccepted(t, b, want, func(int) bool {
+					return p.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)}) == mqtt.Success
+				})
+				back, _ := b.Connect(persistent("s"))
+				if got := len(drain(back)) / largeItem; got != want {
+					t.Errorf("%s, %s: %d of %d messages arrive", choice, limits, got, want)
+				}
+			})
+		}
+	}
+}
+
+// TestDiskMargin_OwnLimitStillDrops: an abandoned session does not stop its topics because the disk is short.
+func TestDiskMargin_OwnLimitStillDrops(t *testing.T) {
+	inDiskMargin(t, "max_queued_bytes=100kB", func(t *testing.T, b *brokertest.Broker, want int) {
+		away, _ := b.Connect(persistent("s"))
+		away.Subscribe(mqtt.AtLeastOnce, "a")
+		away.Close()
+		p, _ := b.Connect(clean("p"))
+		expectAccepted(t, b, 30, func(int) bool {
+			return p.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)}) == mqtt.Success
+		})
+		if _, bytes := b.Registry.Usage("acme"); want < 30 && bytes > 100<<10 {
+			t.Errorf("%d bytes are queued", bytes)
+		}
+	})
+}
+
+func TestDiskMargin_DelayedMessagesWait(t *testing.T) {
+	inDiskMargin(t, "max_queued_bytes=100MB", func(t *testing.T, b *brokertest.Broker, _ int) {
+		away, _ := b.Connect(persistent("s"))
+		away.Subscribe(mqtt.AtLeastOnce, "a")
+		away.Close()
+		p, _ := b.Connect(clean("p"))
+		const count = 200 // more than the overflow reserve takes
+		for range count {
+			b.Pressure.SetDisk(100<<30, minFreeDisk)
+			if code := p.Publish(packet.Publish{Topic: "$delayed/10/a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)}); code != mqtt.Success {
+				t.Fatal(code)
+			}
+		}
+		for range 200 {
+			b.Pressure.SetDisk(freeDisk, minFreeDisk)
+			timetest.Sleep(100 * time.Millisecond)
+		}
+		b.Pressure.SetDisk(100<<30, minFreeDisk)
+		timetest.Sleep(time.Minute)
+		back, _ := b.Connect(persistent("s"))
+		if got := len(drain(back)) / largeItem; got != count {
+			t.Errorf("%d of %d messages arrive", got, count)
+		}
+	})
 }
 
 func TestDiskMargin_Retained(t *testing.T) {

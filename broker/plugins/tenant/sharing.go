@@ -217,6 +217,6 @@ func examineDisk(host *broker.Host) []diagnose.Finding {
 		names += fmt.Sprintf(" and %d more", len(unlimited)-3)
 	}
 	return []diagnose.Finding{{Check: "tenants", What: "max_queued_bytes", State: diagnose.Warning,
-		Text:   "the queues of " + names + " can fill the disk, and those of the other tenants then drop messages below their limits",
+		Text:   "the queues of " + names + " can fill the disk, and the publishers of other tenants are then refused below their limits",
 		Remedy: "give each tenant a max_queued_bytes, with a sum that fits on the disk"}}
 }

@@ -29,6 +29,9 @@ type Queue interface {
 
 // admitter is a Subscriber that Admit asks for room.
 type admitter interface {
+	// Refuses reports whether the publisher is refused if there is no room for a QoS 1 or 2 delivery. Otherwise a message is
+	// dropped. It does not keep m.
+	Refuses(m *mqtt.Message, d mqtt.Delivery) bool
 	// DeliverAdmitted is Deliver for a QoS 1 or 2 message for which there was room, even if that is gone meanwhile.
 	DeliverAdmitted(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) (flush bool)
 }
@@ -45,40 +48,60 @@ func (e *FullError) Error() string {
 	what := fmt.Sprintf("the queue of the subscriber %q has reached max_queue_bytes, max_online_messages or max_offline_messages", e.ClientID)
 	switch {
 	case e.Reason == mqtt.DropLinkFull:
-		return "the handoff queue for the node " + e.Node + " is near cluster.spill_limit or the tenant's share of it, and queue_when_full is " +
-			"refuse: check that node, or raise the limit"
+		return "the handoff queue for the node " + e.Node + " is near cluster.spill_limit, or the tenant near its share of that, of memory " +
+			"or of the disk: check that node and ledger show, or raise the limit"
 	case e.Node != "":
-		what = "the queue of a subscriber on the node " + e.Node + " is full"
+		return "the queue of a subscriber on the node " + e.Node + " is full, or that node is short of disk space: check ledger show there"
 	case e.Reason == mqtt.DropTenantFull:
 		what = "the tenant has reached its max_queued_bytes"
 	case e.Reason == mqtt.DropUserFull:
-		what = fmt.Sprintf("the queue of the subscriber %q has reached its fair share of the memory or the disk", e.ClientID)
+		return fmt.Sprintf("the queue of the subscriber %q has reached its fair share of the memory or the disk: "+
+			"let subscribers catch up, delete abandoned sessions, or free disk space (see ledger show)", e.ClientID)
 	}
 	return what + ", and queue_when_full is refuse: let subscribers catch up, delete abandoned sessions, or raise the limit"
 }
 
-// Admit returns a *FullError if a subscriber, or the handoff queue for its node, has no room for m with QoS 1 or 2. In a share group
-// that is the member whose turn it is. Otherwise m must be the next message that is published with b, alone; no queue of this node
-// then drops it for lack of room.
+// Admit returns a *FullError if a subscriber, or the handoff queue for its node, has no room for m with QoS 1 or 2 and refuses its
+// publisher. In a share group that is the member whose turn it is. Otherwise m must be the next message that is published with b,
+// alone; a queue of this node that has room now then takes it in any case.
 func (r *Router) Admit(m *mqtt.Message, b *Batch) error {
 	if r.isTenant(m.Mountpoint) { // for IsRouting
 		defer r.routing.enter(m.Mountpoint).leave()
 	}
 	r.match(m, b)
+	result := admission{granted: true}
 	others, forwarded := 0, map[Subscriber]int{}
+	room := func(s Subscriber, d mqtt.Delivery) error {
+		switch q := s.(type) {
+		case Queue:
+			if why := q.Full(m, d, others); why != mqtt.DropNone {
+				return &FullError{ClientID: s.Key().ClientID, Reason: why}
+			}
+			others++
+		case HandoffSubscriber:
+			forwarded[s]++
+			if !q.Fits(m, d, forwarded[s]) {
+				return &FullError{Node: q.Node(), Reason: mqtt.DropLinkFull}
+			}
+		}
+		return nil
+	}
 	check := func(s Subscriber, d mqtt.Delivery) error {
 		if d.QoS == mqtt.AtMostOnce {
 			return nil
 		}
-		q, local := s.(Queue)
-		if !local {
-			forwarded[s]++
-			return r.admitRemote(s, m, d, forwarded[s])
+		if node, ok := s.(HandoffSubscriber); ok {
+			if err := r.fullNodes.refuses(node, m, d.Share); err != nil {
+				return err
+			}
 		}
-		if why := q.Full(m, d, others); why != mqtt.DropNone {
-			return &FullError{ClientID: s.Key().ClientID, Reason: why}
+		if err := room(s, d); err == nil || s.(admitter).Refuses(m, d) {
+			return err
 		}
-		others++
+		if result.full == nil {
+			result.full = map[Subscriber]bool{}
+		}
+		result.full[s] = true
 		return nil
 	}
 	merged := map[Subscriber]bool{} // overlapping subscriptions get one delivery
@@ -90,7 +113,6 @@ func (r *Router) Admit(m *mqtt.Message, b *Batch) error {
 			}
 		}
 	}
-	var members map[mqtt.Share]subtrie.Match[Subscriber]
 	for i := range b.result.Groups {
 		g := withOwnCursor(b.result.Groups[i])
 		x, ok := r.member(m, &g, b)
@@ -100,31 +122,46 @@ func (r *Router) Admit(m *mqtt.Message, b *Batch) error {
 		if err := check(x.Subscriber, r.shared(m, &g, x)); err != nil {
 			return err
 		}
-		if members == nil {
-			members = map[mqtt.Share]subtrie.Match[Subscriber]{}
+		if result.members == nil {
+			result.members = map[mqtt.Share]subtrie.Match[Subscriber]{}
 		}
-		members[*g.Share] = x
+		result.members[*g.Share] = x
 	}
-	b.admission = admission{true, members}
+	b.admission = result
 	return nil
 }
 
-// admitRemote is the check of Admit for the nth delivery of m to a subscriber that is no Queue.
-func (r *Router) admitRemote(s Subscriber, m *mqtt.Message, d mqtt.Delivery, n int) error {
-	node, ok := s.(HandoffSubscriber)
-	if !ok {
-		return nil
+// NodeMayRefuse reports whether Admit could fail because of another node, for m or for one of n messages like it. It costs much less.
+func (r *Router) NodeMayRefuse(m *mqtt.Message, n int, b *Batch) bool {
+	if r.cluster == nil {
+		return false
 	}
-	if !node.Fits(m, d, n) {
-		return &FullError{Node: node.Node(), Reason: mqtt.DropLinkFull}
+	r.match(m, b)
+	mayRefuse := func(s Subscriber, d mqtt.Delivery) bool {
+		node, ok := s.(HandoffSubscriber)
+		return ok && d.QoS > mqtt.AtMostOnce && (r.fullNodes.refuses(node, m, d.Share) != nil || !node.Fits(m, d, n) && node.Refuses(m, d))
 	}
-	return r.fullNodes.refuses(node, m, d.Share)
+	for _, x := range b.result.Plain {
+		if x.Options.Flags&subtrie.Remote != 0 {
+			if d, ok := delivery(m, x); ok && mayRefuse(x.Subscriber, d) {
+				return true
+			}
+		}
+	}
+	for i := range b.result.Groups {
+		g := withOwnCursor(b.result.Groups[i])
+		if x, ok := r.member(m, &g, b); ok && mayRefuse(x.Subscriber, r.shared(m, &g, x)) {
+			return true
+		}
+	}
+	return false
 }
 
 // admission is the result of Admit for the next message of a batch.
 type admission struct {
 	granted bool
 	members map[mqtt.Share]subtrie.Match[Subscriber] // that were chosen
+	full    map[Subscriber]bool                      // those that have no room, and apply their own limits
 }
 
 // Admitted reports whether Admit has accepted the next message.

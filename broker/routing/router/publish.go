@@ -251,7 +251,7 @@ func (b *Batch) deliver(now time.Time, burst *packet.Burst, s Subscriber, d mqtt
 		b.onDelivery(s, d)
 		return burst.Count
 	}
-	if b.admission.granted && d.QoS > mqtt.AtMostOnce {
+	if b.admission.granted && d.QoS > mqtt.AtMostOnce && !b.admission.full[s] {
 		if q, ok := s.(admitter); ok {
 			if q.DeliverAdmitted(now, burst.Message(0), d, &b.Store) {
 				b.AddFlush(s)

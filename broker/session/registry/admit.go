@@ -23,6 +23,26 @@ func (c *Client) Full(m *mqtt.Message, d mqtt.Delivery, others int) mqtt.DropRea
 	return c.full(m.Size(), d, false)
 }
 
+// Refuses implements router.Queue.
+func (c *Client) Refuses(m *mqtt.Message, d mqtt.Delivery) bool {
+	c.Lock()
+	defer c.Unlock()
+	return c.refuses(m.Size(), &d)
+}
+
+// CrowdedOut reports whether the store is short of space, and a tenant is not the cause: it has max_queued_bytes, or its queues have at
+// most half of the used space. Its messages are then not dropped for lack of that space, whatever its queue_when_full is.
+func (r *Registry) CrowdedOut(mountpoint string) bool {
+	if r.Tenants.Of(mountpoint) == nil || r.queueRoom(mountpoint) < 0 {
+		return false
+	}
+	used := r.pools.queues.Used()
+	if r.UsedDisk != nil {
+		used = max(used, r.UsedDisk())
+	}
+	return r.maxQueued(mountpoint) != tenancy.Unlimited || r.pools.queues.UsedIn(mountpoint) <= used/2
+}
+
 // Defer reports whether a message that can wait elsewhere, such as a retained one, should: it exceeds a quota or allowance of which
 // the client is about to free some. Deferring is then true until it has, unless a flush suffices. Unsent output alone never defers the first
 // message after a flush, so that the caller makes progress. The caller holds the lock.
@@ -47,6 +67,17 @@ func (c *Client) Deferring() bool {
 
 func (c *Client) whenFull() tenancy.WhenFull { return c.reg.Tenants.WhenFull(c.key.Mountpoint) }
 
+// refuses is Refuses for a message of a size in bytes.
+func (c *Client) refuses(size int, d *mqtt.Delivery) bool {
+	switch {
+	case c.whenFull() == tenancy.Refuse:
+		return true
+	case c.dead || !c.reg.CrowdedOut(c.key.Mountpoint) || c.st.Confined && c.pins(size, *d):
+		return false
+	}
+	return c.overOwnLimit(size) == mqtt.DropNone && c.overQuota(size, d, false) == mqtt.DropUserFull
+}
+
 // hasQuota reports whether admit may have anything to check or reserve for a delivery.
 func (c *Client) hasQuota(d *mqtt.Delivery) bool {
 	if c.key.Mountpoint != "" || c.st.Confined || c.arriving() || c.whenFull() != tenancy.DropNew {
@@ -68,8 +99,7 @@ func (c *Client) admit(now time.Time, size int, d *mqtt.Delivery) (admitted bool
 	if d.QoS == mqtt.AtMostOnce {
 		return false, c.overQuota(size, d, true)
 	}
-	policy := c.whenFull()
-	if admitted = policy != tenancy.DropNew || c.arriving(); admitted {
+	if admitted = c.whenFull() != tenancy.DropNew || c.arriving(); admitted {
 		full = c.full(size, *d, true)
 	} else {
 		full = c.overQuota(size, d, true)
@@ -78,9 +108,10 @@ func (c *Client) admit(now time.Time, size int, d *mqtt.Delivery) (admitted bool
 		return admitted, full
 	}
 	c.chargeMessages(c.messageBytes())
-	evicts := c.makesRoom(size, full)
-	taken := (evicts || policy == tenancy.Refuse) && c.reg.pools.overflow.ReserveWithin(c.payer, int64(size), c.storeRoom()) == nil
-	if policy == tenancy.Refuse {
+	refuses := c.refuses(size, d)
+	evicts := !refuses && c.makesRoom(size, full)
+	taken := (evicts || refuses) && c.reg.pools.overflow.ReserveWithin(c.payer, int64(size), c.storeRoom()) == nil
+	if refuses {
 		c.reg.fullQueues.add(now, c, size)
 	}
 	if !taken {
@@ -144,21 +175,26 @@ func (c *Client) Payer() mqtt.Principal {
 // full returns the quota or the limit of the queue that a QoS 1 or 2 message exceeds. If there is none, it reserves
 // the room on request.
 func (c *Client) full(size int, d mqtt.Delivery, reserve bool) mqtt.DropReason {
-	own := mqtt.DropNone
-	switch n, bytes := c.st.Queued(); {
-	case c.arriving():
-		if !c.pending.arriving.fits(size, c.limits().Stored()) {
-			own = mqtt.DropQueueFull
-		}
-	case c.online && !(c.st.Recorded() && c.conn.Limits().Spills) && c.conn.OverShare():
-		own = mqtt.DropUserFull
-	case !c.queueLimits().Fits(n, bytes, size):
-		own = mqtt.DropQueueFull
-	}
+	own := c.overOwnLimit(size)
 	if quota := c.overQuota(size, &d, reserve && own == mqtt.DropNone); quota != mqtt.DropNone {
 		return quota
 	}
 	return own
+}
+
+// overOwnLimit is full for the limits of the queue itself.
+func (c *Client) overOwnLimit(size int) mqtt.DropReason {
+	switch n, bytes := c.st.Queued(); {
+	case c.arriving():
+		if !c.pending.arriving.fits(size, c.limits().Stored()) {
+			return mqtt.DropQueueFull
+		}
+	case c.online && !(c.st.Recorded() && c.conn.Limits().Spills) && c.conn.OverShare():
+		return mqtt.DropUserFull
+	case !c.queueLimits().Fits(n, bytes, size):
+		return mqtt.DropQueueFull
+	}
+	return mqtt.DropNone
 }
 
 // queueLimits returns the limits that apply to the queue now.

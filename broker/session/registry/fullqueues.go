@@ -5,11 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
-// fullQueues has the clients that had no room for a message under queue_when_full = refuse. It stays empty outside
+// fullQueues has the clients that had no room for a message whose publisher should have been refused. It stays empty outside
 // a cluster. Safe for concurrent use.
 type fullQueues struct {
 	added chan struct{} // capacity 1
@@ -63,7 +62,7 @@ func (r *Registry) FullSubscriptions(now time.Time, f func(mountpoint string, of
 			last.size = 1
 		}
 		c.Lock()
-		if c.dead || c.whenFull() != tenancy.Refuse || c.full(last.size, mqtt.Delivery{QoS: mqtt.AtLeastOnce}, false) == mqtt.DropNone {
+		if d := (mqtt.Delivery{QoS: mqtt.AtLeastOnce}); c.dead || c.full(last.size, d, false) == mqtt.DropNone || !c.refuses(last.size, &d) {
 			q.mu.Lock()
 			delete(q.clients, c)
 			q.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -100,6 +101,26 @@ func (p *Peer) Fits(m *mqtt.Message, d mqtt.Delivery, n int) bool {
 	return idle && n == 1 || p.handoffTakes(m.Mountpoint, queued-logged+queued/spareDivisor+int64(n)*int64(size))
 }
 
+// Refuses implements router.HandoffSubscriber.
+func (p *Peer) Refuses(m *mqtt.Message, d mqtt.Delivery) bool {
+	if p.node.Registry.Tenants.WhenFull(m.Mountpoint) == tenancy.Refuse {
+		return true
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return d.Persistent && p.channelLocked(m.Mountpoint).crowdedOut()
+}
+
+// crowdedOut reports whether the channel is a tenant's, and has at most half of cluster.spill_limit. If it has no room, others have taken
+// that, or memory or the disk is short. Called with the peer's lock held.
+func (ch *channel) crowdedOut() bool {
+	if ch.peer.node.Registry.Tenants.Of(ch.mountpoint) == nil {
+		return false
+	}
+	queued, _ := ch.out.Charges()
+	return queued <= int64(ch.peer.node.Config.SpillLimit)/2
+}
+
 // handoffTakes reports whether the handoff queue has room for so many more bytes of a mountpoint.
 func (p *Peer) handoffTakes(mountpoint string, bytes int64) bool {
 	return p.pools.handoff.Check(ledger.Mountpoint(mountpoint), bytes) == nil && p.pools.handoff.CheckMargin(mountpoint, bytes) == nil
@@ -179,6 +200,8 @@ func (p *Peer) push(ch *channel, now time.Time, x *outgoing, b *store.Batch) str
 	}
 	switch v {
 	case stream.Await:
+		// Fits has counted it, and other tenants may take that room before it is spilled.
+		x.reserved = x.reserved || x.d.Persistent && x.m.QoS > mqtt.AtMostOnce && ch.crowdedOut()
 		if x.d.Persistent || ch.out.Crowded() {
 			x.awaited, x.admitted = b.AddDependency(), b.Admitted || p.node.Store.Refuses(true) == nil
 		}

@@ -148,7 +148,7 @@ var resources = []resource{
 		c, longest := x.client(), strings.Repeat("x", 2048)
 		x.check(errors.Join(c.publish(longest, nil, true), c.publish(longest+"x", nil, false), c.subscribe(longest)))
 		_, will := x.connect(packet.Connect{Will: &packet.Will{Topic: longest + "x"}})
-		_, id := x.connect(packet.Connect{ClientID: longest + "x"})
+		_, id := x.connect(packet.Connect{ClientID: longest[:257]})
 		return c.subscribe(longest+"x") != nil && c.publish(longest+"x", nil, true) != nil && will != nil && id != nil
 	}, set: []string{"max_client_id_size=65535"}},
 	{name: "long topics behind an alias", set: append(manySpools(2), "topic_alias_max_client=1"), exhaust: func(x *tenant) bool {
@@ -431,6 +431,7 @@ var resources = []resource{
 var diskResources = []resource{
 	{name: "offline queues", exhaust: func(x *tenant) bool { return x.fillDisk(func(c peer) { _ = c.Close() }) }},
 	{name: "connected queues", exhaust: func(x *tenant) bool { return x.fillDisk(func(peer) {}) }},
+	queueOnFullDisk(),
 	{name: "spools", restart: true, exhaust: func(x *tenant) bool {
 		return x.flood("sink/", false) && x.flood("stream/", false) && x.flood("jobs/", false) && x.flood("$delayed/3600/", false) && x.flood("r/", true)
 	}, use: func(x *tenant) error {
@@ -488,6 +489,31 @@ var diskResources = []resource{
 		}
 		return true
 	}},
+}
+
+// queueOnFullDisk is a row in which the other tenant needs more room for a queue than is left. It gets all that was acknowledged.
+func queueOnFullDisk() resource {
+	var filled atomic.Bool
+	return resource{name: "a queue of the other tenant on a full disk", exhaust: func(x *tenant) bool {
+		defer filled.Store(true)
+		return x.fillDisk(func(c peer) { _ = c.Close() })
+	}, use: func(x *tenant) error {
+		if !filled.Swap(false) {
+			return nil
+		}
+		session := packet.Connect{ClientID: "away", SessionExpiry: 3600}
+		c, err := x.connect(session)
+		x.check(cmp.Or(err, c.subscribe("away"), c.Close()))
+		publisher, accepted := x.client(), 0
+		for accepted < diskRoom/largePayload && publisher.publish("away", noise[:largePayload], false) == nil {
+			accepted++
+		}
+		if err := x.expect(fmt.Sprintf(`"queue_size":%d}`, accepted), "session/show?--queue_size"); err != nil {
+			return err
+		}
+		_, err = x.connect(packet.Connect{ClientID: "away"})
+		return err
+	}}
 }
 
 // manyKafkaSources is a row in which each source gets records that take 32 MB when they are decoded.

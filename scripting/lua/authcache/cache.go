@@ -215,7 +215,7 @@ func (s *shard) insert(key mqtt.SessionKey, e entry) error {
 		list = list[1:]
 	}
 	s.entries[key] = append(slices.Clip(list), e)
-	if e.memory != nil && len(key.ClientID) > tenancy.MaxKey { // recent is not charged; Insert removes the entry when it needs the room
+	if e.memory != nil && len(key.ClientID) > tenancy.MaxClientID { // recent is not charged; Insert removes the entry when it needs the room
 		return nil
 	}
 	s.recent = append(s.recent, key)
