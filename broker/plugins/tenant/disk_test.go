@@ -125,6 +125,49 @@ func TestDiskMargin_OwnLimitStillDrops(t *testing.T) {
 	})
 }
 
+// TestDiskMargin_ShareGroupsLoseNothing: a member has more messages than the tenant could store now, and leaves its group.
+func TestDiskMargin_ShareGroupsLoseNothing(t *testing.T) {
+	for name, leave := range map[string]func(*brokertest.Broker){
+		"clean start": func(b *brokertest.Broker) { b.Connect(clean("first")) },
+		"unsubscribe": func(b *brokertest.Broker) {
+			login := persistent("first")
+			login.ReceiveMaximum = 1
+			c, _ := b.Connect(login)
+			c.Take()
+			c.Send(&packet.Unsubscribe{PacketID: 1, Filters: []string{"$share/g/a"}})
+		},
+	} {
+		for _, free := range []int64{freeDisk, minFreeDisk * 9 / 8} {
+			inDiskMargin(t, "max_queued_bytes=100MB", func(t *testing.T, b *brokertest.Broker, want int) {
+				const count = 300
+				if want == 30 { // no tenant
+					return
+				}
+				join := func(id string) {
+					b.Pressure.SetDisk(100<<30, minFreeDisk)
+					c, _ := b.Connect(persistent(id))
+					c.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+					c.Close()
+					synctest.Wait()
+				}
+				join("first")
+				p, _ := b.Connect(clean("p"))
+				for range count {
+					p.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)})
+				}
+				join("second")
+				b.Registry.Room = func() (queues, sessions int64) { return free - minFreeDisk, -1 }
+				b.Ledger.ShortDisk = func() (int64, int64) { return free, minFreeDisk }
+				leave(b)
+				timetest.Sleep(time.Minute)
+				if _, bytes := b.Registry.Usage("acme"); bytes < (count-1)*largeItem || b.Tenants.Of("acme").Dropped.Load() > 0 {
+					t.Errorf("%s, %d bytes free: %d bytes are left, and %d messages dropped", name, free, bytes, b.Tenants.Of("acme").Dropped.Load())
+				}
+			})
+		}
+	}
+}
+
 func TestDiskMargin_DelayedMessagesWait(t *testing.T) {
 	inDiskMargin(t, "max_queued_bytes=100MB", func(t *testing.T, b *brokertest.Broker, _ int) {
 		away, _ := b.Connect(persistent("s"))

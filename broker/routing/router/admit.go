@@ -20,7 +20,7 @@ type Queue interface {
 	// HasSpareRoom reports whether the queue is not Full and, if its client is connected, less than half full. The other half is for
 	// publishers, whose messages cannot wait. A connected client may exceed its tenant's quota by the overflow reserve.
 	HasSpareRoom(m *mqtt.Message, d mqtt.Delivery) bool
-	// MayGetRoom reports whether waiting helps if there is no room: messages are queued or in flight, or memory is short for a while.
+	// MayGetRoom reports whether waiting helps if there is no room: messages are queued or in flight, or memory or disk space is short for a while.
 	MayGetRoom() bool
 	// Payer returns the principal that is charged for the messages.
 	Payer() mqtt.Principal

@@ -158,7 +158,7 @@ func (c *Client) belowHalf(size int) bool {
 func (c *Client) MayGetRoom() bool {
 	c.Lock()
 	defer c.Unlock()
-	return c.hasMessages() || c.leavesOnDisk()
+	return c.hasMessages() || c.leavesOnDisk() || !c.dead && c.st.Persistent() && c.reg.CrowdedOut(c.key.Mountpoint)
 }
 
 func (c *Client) hasMessages() bool {

@@ -230,6 +230,9 @@ func (r *Registry) commitEndedPage(c *Client, x *endedBacklog, page, shared []mq
 // groupIsFull reports whether the next page of a backlog should wait, because the connected members of a share group, or the
 // handoff queues for their nodes, have no room. It may wait for other nodes.
 func (r *Registry) groupIsFull(mountpoint string, group mqtt.Share) bool {
+	if r.movesWait(mountpoint) {
+		return true
+	}
 	connected, ready := r.allTakers(mountpoint, group, true)
 	return connected && !ready
 }

@@ -56,9 +56,17 @@ func (r *Registry) Postpone(it mqtt.Queued, payer mqtt.Principal, b *store.Batch
 }
 
 func (r *Registry) mayPostpone(m *mqtt.Message, payer mqtt.Principal) bool {
-	size := int64(m.Size())
-	room := r.queueRoom(m.Mountpoint)
-	return r.pools.queues.CheckWithin(ledger.Payer(m.Mountpoint, payer), size, room) == nil && r.pools.queues.CheckMargin(m.Mountpoint, size) == nil
+	size, payer := int64(m.Size()), ledger.Payer(m.Mountpoint, payer)
+	if r.CrowdedOut(m.Mountpoint) && !r.Ledger.MarginIsClosed() { // the message only moves
+		return r.pools.queues.Check(payer, size) == nil
+	}
+	return r.pools.queues.CheckWithin(payer, size, r.queueRoom(m.Mountpoint)) == nil && r.pools.queues.CheckMargin(m.Mountpoint, size) == nil
+}
+
+// movesWait reports whether the stored messages of a mountpoint's share groups must stay where they are, because they could not be
+// postponed.
+func (r *Registry) movesWait(mountpoint string) bool {
+	return r.Ledger.MarginIsClosed() && r.CrowdedOut(mountpoint)
 }
 
 // returnsToGroup calls Postpone for a QoS 1 or 2 message of a share group that was forwarded to the session, if that has no room for
