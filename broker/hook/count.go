@@ -32,7 +32,8 @@ func (e *entry[T]) end(began time.Time, v *Verdict) {
 		return
 	}
 	if !began.IsZero() {
-		s.Latency.Observe(time.Since(began))
+		took := time.Since(began)
+		s.Latency.ObserveAt(began.Add(took), took, 1) // saves a reading of the clock
 	}
 	switch {
 	case v.failed:

@@ -99,18 +99,34 @@ func (w *lineWriter) appendTime(b []byte, t time.Time) []byte {
 	return append(b, w.zone...)
 }
 
-// appendText appends s, in quotes if necessary. It returns false if s may need escapes.
-func appendText(b []byte, s string) ([]byte, bool) {
-	quoted := s == ""
-	for i := range len(s) {
-		switch c := s[i]; {
+// What a byte requires of a value.
+const (
+	needsQuotes = 1 << iota
+	needsEscape
+)
+
+var byteNeeds = func() (needs [256]uint8) {
+	for c := range needs {
+		switch {
 		case c < ' ' || c > '~' || c == '"' || c == '\\':
-			return b, false
+			needs[c] = needsEscape
 		case c == ' ' || c == '=':
-			quoted = true
+			needs[c] = needsQuotes
 		}
 	}
-	if quoted {
+	return needs
+}()
+
+// appendText appends s, in quotes if necessary. It returns false if s may need escapes.
+func appendText(b []byte, s string) ([]byte, bool) {
+	var needs uint8
+	for i := range len(s) {
+		needs |= byteNeeds[s[i]]
+	}
+	if needs&needsEscape != 0 {
+		return b, false
+	}
+	if needs != 0 || s == "" {
 		return append(append(append(b, '"'), s...), '"'), true
 	}
 	return append(b, s...), true

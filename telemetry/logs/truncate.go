@@ -35,10 +35,6 @@ func truncateRecord(r slog.Record) slog.Record {
 
 // truncateAttr truncates an attribute's value, and reports whether it was too long.
 func truncateAttr(a slog.Attr) (short slog.Attr, long bool) {
-	most := maxValue
-	if slices.Contains(clientAttrs, a.Key) {
-		most = maxClientValue
-	}
 	text := ""
 	switch a.Value.Kind() {
 	case slog.KindString:
@@ -47,6 +43,10 @@ func truncateAttr(a slog.Attr) (short slog.Attr, long bool) {
 		if err, is := a.Value.Any().(error); is {
 			text = err.Error()
 		}
+	}
+	most := maxValue
+	if len(text) > maxClientValue && slices.Contains(clientAttrs, a.Key) {
+		most = maxClientValue
 	}
 	if len(text) <= most {
 		return a, false

@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/shrink"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/topic"
 )
 
 // Store holds the retained messages of all mountpoints, one per topic name. Safe for concurrent
@@ -182,22 +183,22 @@ func (s *Store) Publish(m *mqtt.Message, match func(), promised bool) (old Snaps
 	return s.putLocked(sp, m, nil), true
 }
 
-// Join calls subscribe, which adds a subscription, at one point in the order of changes. The cursor
+// Join calls subscribe, which adds a subscription to a filter, at one point in the order of changes. The cursor
 // selects the messages retained at that point. Later ones reach the subscription directly. has is
-// false if the mountpoint has no messages. subscribe must neither block nor call the store.
+// false if the mountpoint has no messages, or none for a filter without wildcards. subscribe must neither block nor call the store.
 //
 // Spec: MQTT 5.0 §3.3.1.3 [MQTT-3.3.1-9], §4.3.3.
-func (s *Store) Join(mountpoint string, subscribe func()) (from Cursor, has bool) {
+func (s *Store) Join(mountpoint, filter string, subscribe func()) (from Cursor, has bool) {
 	sp := s.space(mountpoint)
 	sp.joins.RLock()
 	defer sp.joins.RUnlock()
 	if sp.swept {
-		return s.Join(mountpoint, subscribe)
+		return s.Join(mountpoint, filter, subscribe)
 	}
 	sp.mu.RLock()
 	defer sp.mu.RUnlock()
 	subscribe()
-	if sp.byTopic == nil {
+	if sp.byTopic == nil || sp.byTopic[filter] == nil && !topic.HasWildcard(filter) {
 		return Cursor{}, false
 	}
 	if !sp.joined.Load() {

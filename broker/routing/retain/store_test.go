@@ -249,7 +249,7 @@ func TestCurrent(t *testing.T) {
 	if s.Current(a) != a {
 		t.Error("a retained message is not itself")
 	}
-	from, _ := s.Join("", func() {})
+	from, _ := s.Join("", "#", func() {})
 	if s.Put(b); s.Current(a) != nil || s.Current(b) != b {
 		t.Error("a replaced message is still there")
 	}
@@ -280,7 +280,7 @@ func TestJoin(t *testing.T) {
 	}
 	calls := 0
 	join := func() Cursor {
-		c, has := s.Join("", func() { calls++ })
+		c, has := s.Join("", "#", func() { calls++ })
 		if has != (s.Len() > 0) {
 			t.Errorf("%d messages, has = %v", s.Len(), has)
 		}
@@ -312,7 +312,7 @@ func TestJoin(t *testing.T) {
 	if calls != 7 {
 		t.Errorf("%d calls, want 7", calls)
 	}
-	if _, has := s.Join("m", func() {}); has {
+	if _, has := s.Join("m", "#", func() {}); has {
 		t.Error("another mountpoint has messages")
 	}
 }
@@ -356,7 +356,7 @@ func TestStore_Allocs(t *testing.T) {
 		{"Get", func() { s.Get("", m.Topic) }, 1},
 		{"Put again", func() { s.Put(m) }, 0},
 		{"Current", func() { s.Current(m) }, 0},
-		{"Join", func() { s.Join("", func() {}) }, 0},
+		{"Join", func() { s.Join("", "#", func() {}) }, 0},
 		{"Page", func() { s.Page(epoch, "", "site/+/device/#", Cursor{}, 100, page[:0]) }, 9}, // 1 + 4 + 6*16 messages
 		{"Page, exact", func() { s.Page(epoch, "", m.Topic, Cursor{}, 100, page[:0]) }, 1},
 	} {
@@ -408,7 +408,7 @@ func TestStore_MountpointsShareNoLock(t *testing.T) {
 	acme.Mountpoint, beta.Mountpoint = "acme", "beta"
 	s.Publish(acme, func() {
 		s.Put(beta)
-		from, _ := s.Join("beta", func() {})
+		from, _ := s.Join("beta", "#", func() {})
 		if page, _, _ := s.Page(time.Time{}, "beta", "#", from, 1, nil); len(page) != 1 || s.Len() != 1 {
 			t.Errorf("got %v of %d", page, s.Len())
 		}
@@ -442,5 +442,15 @@ func TestStore_ChargesOriginsOfTenants(t *testing.T) {
 	}
 	if used := heap() - before; s.Bytes() < used*9/10 {
 		t.Errorf("%d bytes are charged, and the heap grew by %d", s.Bytes(), used)
+	}
+}
+
+func TestJoin_FilterWithoutWildcards(t *testing.T) {
+	s := New()
+	s.Publish(&mqtt.Message{Topic: "a", Payload: []byte("x")}, func() {}, false)
+	for filter, want := range map[string]bool{"a": true, "b": false, "b/+": true} {
+		if _, has := s.Join("", filter, func() {}); has != want {
+			t.Errorf("%s: got %t", filter, has)
+		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 func TestSweep_EmptyMountpoints(t *testing.T) {
 	s, m := New(), &mqtt.Message{Mountpoint: "a", Topic: "t", Payload: []byte("x")}
 	s.Put(m)
-	cursor, _ := s.Join("a", func() {})
-	s.Join("b", func() {})
+	cursor, _ := s.Join("a", "#", func() {})
+	s.Join("b", "#", func() {})
 	s.Sweep()
 	if !s.Delete("a", "t").Exists() {
 		t.Fatal("a mountpoint with a message was swept")

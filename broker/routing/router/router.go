@@ -87,7 +87,7 @@ func (r *Router) Subscribe(mountpoint string, sub mqtt.Subscription, s Subscribe
 // delivered through Deliver. has is false if there are none.
 func (r *Router) SubscribeRetained(mountpoint string, sub mqtt.Subscription, s Subscriber,
 	persistent bool) (from retain.Cursor, has bool) {
-	return r.retained.Join(mountpoint, func() { r.Subscribe(mountpoint, sub, s, persistent) })
+	return r.retained.Join(mountpoint, sub.Filter, func() { r.Subscribe(mountpoint, sub, s, persistent) })
 }
 
 // HasPatternRoom is subtrie.Trie.HasPatternRoom for the subscriptions of this node and the routes to others.
