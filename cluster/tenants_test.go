@@ -20,6 +20,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/delayed"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
@@ -46,7 +47,9 @@ func twoTenantsOnDisks(t *testing.T, latency time.Duration, set ...string) (x *c
 
 func twoTenantsWith(t *testing.T, o clustertest.Options) (x *clustertest.Nodes, acme, beta tenantPair) {
 	o.Log, o.Set = slog.New(slog.DiscardHandler), append(o.Set, "plugins.by_prefix=on", "allow_anonymous=off")
-	o.Plugins = func() []broker.Plugin { return []broker.Plugin{brokertest.Hooks("by_prefix", byPrefix{})} }
+	o.Plugins = func() []broker.Plugin {
+		return []broker.Plugin{brokertest.Hooks("by_prefix", byPrefix{}), delayed.Plugin()}
+	}
 	o.Break = func(b *core.Broker) {
 		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
 	}
@@ -131,6 +134,9 @@ func TestTenants_CrowdedOutOfTheHandoffQueue(t *testing.T) {
 	for _, qos := range []mqtt.QoS{mqtt.AtLeastOnce, mqtt.ExactlyOnce} {
 		synctest.Test(t, func(t *testing.T) {
 			x, acme, beta := twoTenants(t, "cluster.spill_limit=1MB")
+			overlapping, _ := x.Node(2).Connect(packet.Connect{ClientID: "beta-clean", CleanStart: true})
+			overlapping.Subscribe(qos, "#", "+", "a/#")
+			scenario.Converge(x)
 			x.Node(2).Kill()
 			scenario.Quiesce()
 			if n := accepted(acme.pub, qos, 60); n != 60 {
@@ -142,6 +148,28 @@ func TestTenants_CrowdedOutOfTheHandoffQueue(t *testing.T) {
 			expectAllAccepted(t, x.Node(2), "beta-c", n, 20)
 		})
 	}
+}
+
+func TestTenants_DelayedMessagesWaitForTheHandoffQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, beta := twoTenants(t, "cluster.spill_limit=1MB")
+		for range 300 {
+			if code := beta.pub.Publish(packet.Publish{Topic: "$delayed/20/a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 1000)}); code.IsError() {
+				t.Fatal(code)
+			}
+		}
+		x.Node(2).Kill()
+		scenario.Quiesce()
+		accepted(acme.pub, mqtt.ExactlyOnce, 60)
+		scenario.Sleep(30 * time.Second)
+		x.Node(2).Start()
+		scenario.Converge(x)
+		scenario.Sleep(time.Minute)
+		c, _ := x.Node(2).Connect(scenario.Persistent("beta-c"))
+		if got := len(scenario.ReceiveAll(t, c)); got != 300 {
+			t.Errorf("%d of 300 messages arrive", got)
+		}
+	})
 }
 
 // TestTenants_CrowdedOutOfAnotherNode: the disk is short only at the subscriber's node.

@@ -256,6 +256,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		Pace:                b.Server.Pace,
 		Redistribute:        b.redistribute,
 		Members:             b.members,
+		MayPostpone:         b.Router.MayPostpone,
 		HasConnected:        b.Router.HasConnected,
 		Subscribes:          func(c *registry.Client, m *mqtt.Message) bool { return b.Router.Subscribes(c, m) },
 	})

@@ -152,7 +152,7 @@ func (n *Node) Publish(ctx context.Context, m *mqtt.Message, done func(error)) e
 // dueDeliveries is the number of deliveries after which a commit of PublishDue ends.
 const dueDeliveries = 5000
 
-// dueAdmitted is their size in bytes for queues that may refuse. All are checked before the first is queued, so they may need the overflow reserve.
+// dueAdmitted is their size in bytes for queues that may refuse. All are checked before the first is queued, so they may exceed a limit by as much.
 const dueAdmitted = 256 << 10
 
 // PublishDue publishes some of the entries of a lane, in the commit that removes them, and returns
@@ -175,11 +175,11 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 	var growth, admitted int64
 	var noRoom error
 	var pause time.Duration
+	tenant := b.Tenants.Of(lane.Mountpoint) != nil
 	fits := func(e spool.Entry) bool {
 		if deliveries >= dueDeliveries || admitted >= dueAdmitted {
 			return false
 		}
-		tenant := b.Tenants.Of(lane.Mountpoint) != nil
 		if tenant && b.Ledger.DiskIsShort() {
 			growth += int64(max(0, b.Router.RecordedBytes(e.Message)-e.Message.Size())) // the space of the entry becomes free
 			noRoom = b.Ledger.CheckDisk(lane.Mountpoint, ledger.Mountpoint(lane.Mountpoint), growth)
@@ -196,7 +196,7 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 		return noRoom == nil
 	}
 	err = lane.Release(time.Now(), fits, func(due []spool.Entry, removal *store.Batch) error {
-		now, batch := time.Now(), router.Batch{Store: *removal}
+		now, batch := time.Now(), router.Batch{Store: *removal, Checked: tenant}
 		for i := range due {
 			m := *due[i].Message
 			if !b.Server.Redeem(&m) {

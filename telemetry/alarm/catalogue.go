@@ -102,7 +102,7 @@ var (
 		Command: "doctor"})
 
 	LinkBacklog = declare(Entry{Text: "link_backlog", Number: 42, Severity: Warning, Subject: "node",
-		Help:    "Many messages are queued for another node. They use over half of cluster.spill_limit; above the limit, messages are dropped. Clears below a quarter of the limit.",
+		Help:    "Many messages are queued for another node. They use over half of cluster.spill_limit; above the limit, messages are dropped or refused. Clears below a quarter of the limit.",
 		Remedy:  "find out on that node why it is slow, or raise cluster.spill_limit",
 		Command: "cluster show"})
 

@@ -109,20 +109,28 @@ func TestDiskMargin_CrowdedOut(t *testing.T) {
 	}
 }
 
-// TestDiskMargin_OwnLimitStillDrops: an abandoned session does not stop its topics because the disk is short.
+// TestDiskMargin_OwnLimitStillDrops: an abandoned session at the tenant's quota does not stop its topics because the disk is short.
 func TestDiskMargin_OwnLimitStillDrops(t *testing.T) {
-	inDiskMargin(t, "max_queued_bytes=100kB", func(t *testing.T, b *brokertest.Broker, want int) {
-		away, _ := b.Connect(persistent("s"))
-		away.Subscribe(mqtt.AtLeastOnce, "a")
-		away.Close()
-		p, _ := b.Connect(clean("p"))
-		expectAccepted(t, b, 30, func(int) bool {
-			return p.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)}) == mqtt.Success
+	for _, limits := range []string{"max_queued_bytes=100kB", "max_queued_bytes=2MB", "max_queued_bytes=2MB queue_when_full=drop_oldest"} {
+		inDiskMargin(t, limits, func(t *testing.T, b *brokertest.Broker, want int) {
+			away, _ := b.Connect(persistent("s"))
+			away.Subscribe(mqtt.AtLeastOnce, "a")
+			away.Close()
+			p, _ := b.Connect(clean("p"))
+			publish := func(int) bool {
+				defer synctest.Wait()
+				return p.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)}) == mqtt.Success
+			}
+			b.Pressure.SetDisk(100<<30, minFreeDisk)
+			for i := range 40 {
+				publish(i)
+			}
+			expectAccepted(t, b, 30, publish)
+			if _, bytes := b.Registry.Usage("acme"); want < 30 && bytes > 2<<20 {
+				t.Errorf("%s: %d bytes are queued", limits, bytes)
+			}
 		})
-		if _, bytes := b.Registry.Usage("acme"); want < 30 && bytes > 100<<10 {
-			t.Errorf("%d bytes are queued", bytes)
-		}
-	})
+	}
 }
 
 // TestDiskMargin_ShareGroupsLoseNothing: a member has more messages than the tenant could store now, and leaves its group.

@@ -105,8 +105,15 @@ func (r *Router) Admit(m *mqtt.Message, b *Batch) error {
 		return nil
 	}
 	merged := map[Subscriber]bool{} // overlapping subscriptions get one delivery
+	persistent := map[Subscriber]bool{}
+	for _, x := range b.result.Plain {
+		if x.Options.Flags&subtrie.Remote != 0 && x.Options.Flags&subtrie.Persistent != 0 {
+			persistent[x.Subscriber] = true
+		}
+	}
 	for _, x := range b.result.Plain {
 		if d, ok := delivery(m, x); ok && !merged[x.Subscriber] {
+			d.Persistent = persistent[x.Subscriber]
 			merged[x.Subscriber] = (!r.each || x.Options.Flags&subtrie.Remote != 0) && d.QoS > mqtt.AtMostOnce && d.SubscriptionID == 0
 			if err := check(x.Subscriber, d); err != nil {
 				return err

@@ -84,8 +84,8 @@ type HandoffSubscriber interface {
 	// Node returns the name of the node.
 	Node() string
 	// DeliverViaHandoff adds the delivery to b, after earlier ones of the same QoS. A QoS 2 delivery is sent
-	// once b is committed. It does not block.
-	DeliverViaHandoff(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch)
+	// once b is committed. With admitted, the limits of the handoff queue do not apply. It does not block.
+	DeliverViaHandoff(now time.Time, m *mqtt.Message, d mqtt.Delivery, admitted bool, b *store.Batch)
 	// HasRoom reports whether the handoff queue is far from its limit for a mountpoint.
 	HasRoom(mountpoint string) bool
 	// Fits reports whether the handoff queue could take n QoS 1 or 2 deliveries of m that are like d. It does not keep m.
@@ -101,7 +101,7 @@ func (r *Router) PublishViaHandoff(now time.Time, m *mqtt.Message, b *Batch) (de
 	b.onDelivery = func(s Subscriber, d mqtt.Delivery) {
 		if x, ok := s.(HandoffSubscriber); ok && d.QoS > mqtt.AtMostOnce {
 			r.metrics.RouterMatchesRemote.Inc(1)
-			x.DeliverViaHandoff(now, m, d, &b.Store)
+			x.DeliverViaHandoff(now, m, d, b.Checked && x.Refuses(m, d), &b.Store)
 		} else if _, flush := s.Deliver(now, burst, d, mqtt.Offline, &b.Store); flush {
 			b.AddFlush(s)
 		}

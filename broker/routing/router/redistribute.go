@@ -80,6 +80,16 @@ func (r *Router) Redistribute(now time.Time, mountpoint string, from Subscriber,
 	return left, flush
 }
 
+// MayPostpone reports whether Redistribute might have to postpone a message of a group. It does not if all members are other nodes
+// whose handoff queues have room, or if there is none.
+func (r *Router) MayPostpone(mountpoint string, share mqtt.Share) (may bool) {
+	r.Members(mountpoint, share, func(s Subscriber) {
+		node, remote := s.(HandoffSubscriber)
+		may = may || !remote || !node.HasRoom(mountpoint)
+	})
+	return may
+}
+
 // nextMember returns the member or node that gets a message from Redistribute.
 func (r *Router) nextMember(q search, g *subtrie.Group[Subscriber], x *redistribution, permanently bool) (subtrie.Match[Subscriber], bool) {
 	var owner keyOwner
@@ -207,7 +217,7 @@ func (r *Router) passTo(now time.Time, s Subscriber, m *mqtt.Message, d mqtt.Del
 	case d.QoS > mqtt.AtMostOnce && remote:
 		r.metrics.RouterMatchesRemote.Inc(1)
 		d.SubscriptionID |= passedOnFlag
-		node.DeliverViaHandoff(now, m, d, b)
+		node.DeliverViaHandoff(now, m, d, false, b)
 	case d.QoS > mqtt.AtMostOnce && local && room:
 		flush = queue.DeliverAdmitted(now, m, d, b)
 	default:

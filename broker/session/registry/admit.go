@@ -75,7 +75,8 @@ func (c *Client) refuses(size int, d *mqtt.Delivery) bool {
 	case c.dead || !c.reg.CrowdedOut(c.key.Mountpoint) || c.st.Confined && c.pins(size, *d):
 		return false
 	}
-	return c.overOwnLimit(size) == mqtt.DropNone && c.overQuota(size, d, false) == mqtt.DropUserFull
+	return c.overOwnLimit(size) == mqtt.DropNone && c.overQuota(size, d, false) == mqtt.DropUserFull &&
+		c.reg.pools.queues.Check(c.payer, int64(size)) == nil // within max_queued_bytes
 }
 
 // hasQuota reports whether admit may have anything to check or reserve for a delivery.

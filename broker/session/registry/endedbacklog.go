@@ -230,7 +230,7 @@ func (r *Registry) commitEndedPage(c *Client, x *endedBacklog, page, shared []mq
 // groupIsFull reports whether the next page of a backlog should wait, because the connected members of a share group, or the
 // handoff queues for their nodes, have no room. It may wait for other nodes.
 func (r *Registry) groupIsFull(mountpoint string, group mqtt.Share) bool {
-	if r.movesWait(mountpoint) {
+	if r.movesWait(mountpoint, group) {
 		return true
 	}
 	connected, ready := r.allTakers(mountpoint, group, true)

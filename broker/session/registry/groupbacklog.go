@@ -63,10 +63,10 @@ func (r *Registry) mayPostpone(m *mqtt.Message, payer mqtt.Principal) bool {
 	return r.pools.queues.CheckWithin(payer, size, r.queueRoom(m.Mountpoint)) == nil && r.pools.queues.CheckMargin(m.Mountpoint, size) == nil
 }
 
-// movesWait reports whether the stored messages of a mountpoint's share groups must stay where they are, because they could not be
-// postponed.
-func (r *Registry) movesWait(mountpoint string) bool {
-	return r.Ledger.MarginIsClosed() && r.CrowdedOut(mountpoint)
+// movesWait reports whether the stored messages of a share group must stay where they are, because they might have to be postponed and
+// could not. Called without any lock.
+func (r *Registry) movesWait(mountpoint string, share mqtt.Share) bool {
+	return r.Ledger.MarginIsClosed() && r.CrowdedOut(mountpoint) && r.MayPostpone != nil && r.MayPostpone(mountpoint, share)
 }
 
 // returnsToGroup calls Postpone for a QoS 1 or 2 message of a share group that was forwarded to the session, if that has no room for

@@ -63,6 +63,8 @@ type Deps struct {
 	Members func(mountpoint string, share mqtt.Share) []*Client
 	// HasConnected is router.Router.HasConnected. Called without any lock; nil = no group has members.
 	HasConnected func(mountpoint string, share mqtt.Share) bool
+	// MayPostpone is router.Router.MayPostpone. Called without any lock; it may be nil.
+	MayPostpone func(mountpoint string, share mqtt.Share) bool
 	// RemoteTakers is Registry.Takers for the members on other nodes. It may wait for a second. Called without any lock; nil = not
 	// in a cluster.
 	RemoteTakers func(mountpoint string, share mqtt.Share, permanently bool) (connected, ready bool)

@@ -320,7 +320,7 @@ func (c *Client) passOn(x *pass) (more bool) {
 		}
 		connected, ready = r.takers(x) // the members may just have become full
 	}
-	if connected && !ready || ok && permanently && r.movesWait(c.key.Mountpoint) {
+	if connected && !ready || ok && permanently && r.movesWait(c.key.Mountpoint, share) {
 		x.wait = nextPoll(&x.polls)
 		return true
 	}

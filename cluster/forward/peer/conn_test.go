@@ -82,7 +82,7 @@ func TestHandoff_ChargesMemoryOfEntries(t *testing.T) {
 	l := new(ledger.Ledger)
 	p.pools.handoff, p.pools.unsent = l.Pool(ledger.Budget{Name: "handoff"}), l.Pool(ledger.Budget{Name: "unsent"})
 	m, share := &mqtt.Message{Mountpoint: "acme", Topic: "a"}, &mqtt.Share{Name: strings.Repeat("g", 240), Filter: "a"}
-	p.DeliverViaHandoff(time.Now(), m, mqtt.Delivery{QoS: mqtt.AtLeastOnce, Share: share}, new(store.Batch))
+	p.DeliverViaHandoff(time.Now(), m, mqtt.Delivery{QoS: mqtt.AtLeastOnce, Share: share}, false, new(store.Batch))
 	least := unsafe.Sizeof(item{}) + unsafe.Sizeof(outgoing{}) + unsafe.Sizeof(*m) + unsafe.Sizeof(*share) + 240
 	if n := p.pools.handoff.Used(); n < int64(least) {
 		t.Errorf("%d bytes are charged, want %d or more", n, least)

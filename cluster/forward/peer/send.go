@@ -241,8 +241,8 @@ func (p *Peer) countDrop(m *mqtt.Message, v stream.Verdict) {
 }
 
 // DeliverViaHandoff implements router.HandoffSubscriber.
-func (p *Peer) DeliverViaHandoff(now time.Time, m *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
-	p.pushLogged(now, &outgoing{m: m, d: d}, classOf(d.QoS), m.Size(), b)
+func (p *Peer) DeliverViaHandoff(now time.Time, m *mqtt.Message, d mqtt.Delivery, admitted bool, b *store.Batch) {
+	p.pushLogged(now, &outgoing{m: m, d: d, reserved: admitted}, classOf(d.QoS), m.Size(), b)
 }
 
 // Pass adds a message with an Address to b. Such messages are sent after the commit, and those of one mountpoint

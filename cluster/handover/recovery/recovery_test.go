@@ -169,7 +169,7 @@ func TestRecovery_RoutedDuringRemoval(t *testing.T) {
 				scenario.Sleep(5 * time.Second)
 				d := mqtt.Delivery{QoS: 1, Persistent: true}
 				route.DeliverAdmitted(time.Now(), &mqtt.Message{Topic: "a", QoS: 1, Payload: []byte("first")}, d, &b)
-				route.DeliverViaHandoff(time.Now(), &mqtt.Message{Topic: "a", QoS: 1, Payload: []byte("second")}, d, &b)
+				route.DeliverViaHandoff(time.Now(), &mqtt.Message{Topic: "a", QoS: 1, Payload: []byte("second")}, d, false, &b)
 				n.Metrics.DeliveriesMade.Inc(2)
 			})
 			scenario.Sleep(time.Second)
