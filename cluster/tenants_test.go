@@ -172,6 +172,32 @@ func TestTenants_DelayedMessagesWaitForTheHandoffQueue(t *testing.T) {
 	})
 }
 
+// TestTenants_CrowdedOutAfterAnAbsence: more messages than the overflow reserve takes were acknowledged while the node was away.
+func TestTenants_CrowdedOutAfterAnAbsence(t *testing.T) {
+	for _, free := range []int64{5_500_000, 4_500_000} { // in the upper and the lower half of the margin
+		synctest.Test(t, func(t *testing.T) {
+			x, acme, beta := twoTenants(t)
+			beta.sub.Close()
+			scenario.Quiesce()
+			short := x.Node(2)
+			short.Ledger.ShortDisk = func() (int64, int64) { return free, 4_000_000 }
+			short.Registry.Room = func() (queues, sessions int64) { return free - 4_000_000, -1 }
+			short.Registry.UsedDisk = func() int64 { return 1 << 30 }
+			x.Cut(1, 2)
+			scenario.Sleep(5 * time.Second)
+			n := accepted(beta.pub, mqtt.AtLeastOnce, 1000)
+			x.Heal()
+			scenario.Sleep(time.Minute)
+			scenario.PublishEach(t, acme.pub, "passes")
+			scenario.Expect(t, acme.sub, "passes")
+			c, _ := short.Connect(scenario.Persistent("beta-c"))
+			if got := len(scenario.ReceiveAll(t, c)); got != 1000 || n != 1000 {
+				t.Errorf("with %d bytes free, %d of %d messages arrive", free, got, n)
+			}
+		})
+	}
+}
+
 // TestTenants_CrowdedOutOfAnotherNode: the disk is short only at the subscriber's node.
 func TestTenants_CrowdedOutOfAnotherNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -215,6 +215,32 @@ func withMemory(t *testing.T, limit int64) *brokertest.Broker {
 	return b
 }
 
+// TestShareGroupWaitsForMemory: the only member has a clean session, and reads nothing until its queue has exceeded its share of memory.
+func TestShareGroupWaitsForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const messages = 4000
+		b := withMemory(t, 8<<20)
+		login := clean("member")
+		login.ReceiveMaximum = 1
+		member, _ := b.Connect(login)
+		member.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		p, _ := b.Connect(clean("p"))
+		for range messages {
+			if code := p.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: fmt.Appendf(nil, "%500s", "x")}); code != mqtt.Success {
+				t.Fatal(code)
+			}
+		}
+		got := 0
+		for range 10 {
+			got += strings.Count(drain(member), "x")
+			timetest.Sleep(5 * time.Second)
+		}
+		if got != messages {
+			t.Errorf("%d of %d messages arrive", got, messages)
+		}
+	})
+}
+
 // TestRetainedWaitForMemory: unread retained messages are bounded before any census, and all arrive in the end.
 func TestRetainedWaitForMemory(t *testing.T) {
 	for who, transport := range map[string]int{"tenant": 32 << 10, "user": 64 << 10} { // bytes of its buffer

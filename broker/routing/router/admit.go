@@ -3,6 +3,7 @@ package router
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,8 @@ type Queue interface {
 	HasSpareRoom(m *mqtt.Message, d mqtt.Delivery) bool
 	// MayGetRoom reports whether waiting helps if there is no room: messages are queued or in flight, or memory or disk space is short for a while.
 	MayGetRoom() bool
+	// CrowdedOut reports whether a QoS 1 or 2 delivery finds no room only because others have filled the disk. It does not keep m.
+	CrowdedOut(m *mqtt.Message, d mqtt.Delivery) bool
 	// Payer returns the principal that is charged for the messages.
 	Payer() mqtt.Principal
 	admitter
@@ -162,6 +165,31 @@ func (r *Router) NodeMayRefuse(m *mqtt.Message, n int, b *Batch) bool {
 		}
 	}
 	return false
+}
+
+// ReceiverIsCrowdedOut reports whether Queue.CrowdedOut is true for a session that Receive would give a message from another node. In
+// a share group, that must hold for all members on this node. It changes nothing.
+func (r *Router) ReceiverIsCrowdedOut(m *mqtt.Message, share *mqtt.Share, b *Batch) bool {
+	if share == nil {
+		r.matchLocal(m, b)
+		return slices.ContainsFunc(b.result.Plain, func(x subtrie.Match[Subscriber]) bool {
+			d, ok := delivery(m, x)
+			q, local := x.Subscriber.(Queue)
+			return ok && local && d.QoS > mqtt.AtMostOnce && q.CrowdedOut(m, d)
+		})
+	}
+	g, ok := subtrie.Of(r.subs).Group(m.Mountpoint, *share)
+	found := false
+	for i := 0; ok && i < g.Members.Len(); i++ {
+		x := g.Members.At(i)
+		if q, local := x.Subscriber.(Queue); local {
+			if d := r.shared(m, &g, x); d.QoS == mqtt.AtMostOnce || !q.CrowdedOut(m, d) {
+				return false
+			}
+			found = true
+		}
+	}
+	return found
 }
 
 // admission is the result of Admit for the next message of a batch.

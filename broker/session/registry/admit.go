@@ -30,6 +30,13 @@ func (c *Client) Refuses(m *mqtt.Message, d mqtt.Delivery) bool {
 	return c.refuses(m.Size(), &d)
 }
 
+// CrowdedOut implements router.Queue.
+func (c *Client) CrowdedOut(m *mqtt.Message, d mqtt.Delivery) bool {
+	c.Lock()
+	defer c.Unlock()
+	return !c.dead && !c.forbids(m.Topic) && c.crowdedOut(m.Size(), &d)
+}
+
 // CrowdedOut reports whether the store is short of space, and a tenant is not the cause: it has max_queued_bytes, or its queues have at
 // most half of the used space. Its messages are then not dropped for lack of that space, whatever its queue_when_full is.
 func (r *Registry) CrowdedOut(mountpoint string) bool {
@@ -69,14 +76,23 @@ func (c *Client) whenFull() tenancy.WhenFull { return c.reg.Tenants.WhenFull(c.k
 
 // refuses is Refuses for a message of a size in bytes.
 func (c *Client) refuses(size int, d *mqtt.Delivery) bool {
-	switch {
-	case c.whenFull() == tenancy.Refuse:
-		return true
-	case c.dead || !c.reg.CrowdedOut(c.key.Mountpoint) || c.st.Confined && c.pins(size, *d):
-		return false
-	}
-	return c.overOwnLimit(size) == mqtt.DropNone && c.overQuota(size, d, false) == mqtt.DropUserFull &&
+	return c.whenFull() == tenancy.Refuse || c.crowdedOut(size, d) || d.Share != nil && c.lacksMemory(size, d) && c.reg.CrowdedOut(c.key.Mountpoint)
+}
+
+// crowdedOut reports whether a QoS 1 or 2 message exceeds nothing but a share of the disk, and Registry.CrowdedOut is true.
+func (c *Client) crowdedOut(size int, d *mqtt.Delivery) bool {
+	return !c.dead && c.reg.CrowdedOut(c.key.Mountpoint) && c.overOwnLimit(size) == mqtt.DropNone && !c.lacksMemory(size, d) &&
+		c.overQuota(size, d, false) == mqtt.DropUserFull &&
 		c.reg.pools.queues.Check(c.payer, int64(size)) == nil // within max_queued_bytes
+}
+
+// lacksMemory reports whether a message exceeds a fair share of the memory, and cannot wait in the session's queue on disk.
+func (c *Client) lacksMemory(size int, d *mqtt.Delivery) bool {
+	return !c.dead && (c.st.Confined && c.pins(size, *d) || c.overLongQueueShare())
+}
+
+func (c *Client) overLongQueueShare() bool {
+	return c.online && !(c.st.Recorded() && c.conn.Limits().Spills) && c.conn.OverShare()
 }
 
 // hasQuota reports whether admit may have anything to check or reserve for a delivery.
@@ -95,7 +111,7 @@ func (c *Client) hasQuota(d *mqtt.Delivery) bool {
 // queue still applies its own limits.
 //
 // A message above a limit is charged to pools.overflow if older ones will be dropped for it, or if its publisher should
-// have been refused and no longer can be.
+// have been refused and no longer can be. A tenant that is crowded out uses the upper half of the disk's margin first.
 func (c *Client) admit(now time.Time, size int, d *mqtt.Delivery) (admitted bool, full mqtt.DropReason) {
 	if d.QoS == mqtt.AtMostOnce {
 		return false, c.overQuota(size, d, true)
@@ -110,11 +126,14 @@ func (c *Client) admit(now time.Time, size int, d *mqtt.Delivery) (admitted bool
 	}
 	c.chargeMessages(c.messageBytes())
 	refuses := c.refuses(size, d)
-	evicts := !refuses && c.makesRoom(size, full)
-	taken := (evicts || refuses) && c.reg.pools.overflow.ReserveWithin(c.payer, int64(size), c.storeRoom()) == nil
 	if refuses {
 		c.reg.fullQueues.add(now, c, size)
+		if c.reg.Ledger.MarginIsOpen() && c.crowdedOut(size, d) {
+			return true, mqtt.DropNone
+		}
 	}
+	evicts := !refuses && c.makesRoom(size, full)
+	taken := (evicts || refuses) && c.reg.pools.overflow.ReserveWithin(c.payer, int64(size), c.storeRoom()) == nil
 	if !taken {
 		return false, full
 	}
@@ -190,7 +209,7 @@ func (c *Client) overOwnLimit(size int) mqtt.DropReason {
 		if !c.pending.arriving.fits(size, c.limits().Stored()) {
 			return mqtt.DropQueueFull
 		}
-	case c.online && !(c.st.Recorded() && c.conn.Limits().Spills) && c.conn.OverShare():
+	case c.overLongQueueShare():
 		return mqtt.DropUserFull
 	case !c.queueLimits().Fits(n, bytes, size):
 		return mqtt.DropQueueFull

@@ -214,7 +214,7 @@ const (
 	refused                            // dropped because the queue is full
 	offline
 	offlineInMemory // needs a flush: a client that connects before the batch is submitted finds the message held
-	expected        // the session, which is migrating here, has or will get the message
+	expected        // the session, which is migrating here, has or will get the message; or its share group has
 )
 
 // outcome is the destination of a delivery, and the message that was dropped for it.
@@ -240,6 +240,8 @@ func (c *Client) deliverLocked(now time.Time, m *mqtt.Message, d mqtt.Delivery, 
 		return outcome{refused, m, mqtt.DropNoPermission}
 	case c.arriving() && d.QoS == mqtt.AtMostOnce:
 		return outcome{refused, m, mqtt.DropOffline}
+	case d.Share != nil && !admitted && c.waitsInGroup(m, &d, b):
+		return outcome{to: expected}
 	case !admitted && c.hasQuota(&d):
 		var full mqtt.DropReason
 		if admitted, full = c.admit(now, m.Size(), &d); full != mqtt.DropNone {

@@ -57,7 +57,7 @@ func (r *Registry) Postpone(it mqtt.Queued, payer mqtt.Principal, b *store.Batch
 
 func (r *Registry) mayPostpone(m *mqtt.Message, payer mqtt.Principal) bool {
 	size, payer := int64(m.Size()), ledger.Payer(m.Mountpoint, payer)
-	if r.CrowdedOut(m.Mountpoint) && !r.Ledger.MarginIsClosed() { // the message only moves
+	if r.CrowdedOut(m.Mountpoint) && !r.Ledger.MarginIsClosed() { // no publisher can be refused for it any more
 		return r.pools.queues.Check(payer, size) == nil
 	}
 	return r.pools.queues.CheckWithin(payer, size, r.queueRoom(m.Mountpoint)) == nil && r.pools.queues.CheckMargin(m.Mountpoint, size) == nil
@@ -74,6 +74,13 @@ func (r *Registry) movesWait(mountpoint string, share mqtt.Share) bool {
 func (c *Client) returnsToGroup(m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
 	return d.Share != nil && d.QoS > mqtt.AtMostOnce && (c.forbids(m.Topic) || c.hasMessages() && c.full(m.Size(), d, false) != mqtt.DropNone) &&
 		c.reg.Postpone(mqtt.Queued{Message: m, Delivery: d}, c.payer, b)
+}
+
+// waitsInGroup calls Postpone for a QoS 1 or 2 message of a tenant's share group, if the member has no memory for it. Its share of that
+// depends on other tenants. Called with the lock held.
+func (c *Client) waitsInGroup(m *mqtt.Message, d *mqtt.Delivery, b *store.Batch) bool {
+	return d.QoS > mqtt.AtMostOnce && c.reg.Tenants.Of(c.key.Mountpoint) != nil && c.lacksMemory(m.Size(), d) &&
+		c.reg.Postpone(mqtt.Queued{Message: m, Delivery: *d}, c.payer, b)
 }
 
 // addToBacklog is Postpone without the limits on disk space.

@@ -33,6 +33,7 @@ type intake struct {
 	pace pace
 	// deferred is set, by class, once a message could not be stored. It and all later ones stay with the sender.
 	deferred [2]bool
+	warned   bool // by awaitDisk
 }
 
 // arrival is a decoded message or burst.

@@ -57,6 +57,9 @@ func (p *Peer) routeParcels(ch *channel) {
 			}
 			turn := func() { x.arrivals = x.intake.routeBatch(x.arrivals, &matches) }
 			for len(x.arrivals) > 0 {
+				if !x.intake.awaitDisk(&x.arrivals[0], &matches) {
+					return
+				}
 				if p.node.InTenantTurn(p.node.Context, ch.mountpoint, turn) != nil {
 					return // a later message would raise the mark above these
 				}
@@ -67,11 +70,44 @@ func (p *Peer) routeParcels(ch *channel) {
 	}
 }
 
+// waitsForDisk reports whether a session would have to drop an arrival, because others have filled the disk. It is false once there
+// is a newer link, which brings the message again. Below min_free_disk, defers applies instead.
+func (r *intake) waitsForDisk(a *arrival, matches *router.Batch) bool {
+	n := r.p.node
+	return a.number.seq != 0 && n.Registry.Ledger.MarginIsClosed() && n.Registry.CrowdedOut(a.m.Mountpoint) && addressOf(a.share).Kind == 0 &&
+		n.Router.ReceiverIsCrowdedOut(a.m, a.share, matches) && !r.superseded()
+}
+
+func (r *intake) superseded() bool {
+	r.p.mu.Lock()
+	defer r.p.mu.Unlock()
+	return r.conn.number != r.p.attached
+}
+
+// awaitDisk waits while waitsForDisk is true. The tenant's later messages stay with their sender. It returns false if the node stops.
+func (r *intake) awaitDisk(a *arrival, matches *router.Batch) bool {
+	n := r.p.node
+	for r.waitsForDisk(a, matches) {
+		if !r.warned {
+			r.warned = true
+			n.Log.Warn("cluster: a tenant's messages from another node wait there, because the disk is nearly full; free some space (see ledger show)",
+				"node", r.p.Node(), "mountpoint", a.m.Mountpoint)
+		}
+		if !n.Sleep(n.Context, retryEvery) {
+			return false
+		}
+	}
+	return true
+}
+
 // routeBatch routes and commits the first arrivals, and returns the others. matches is scratch.
 func (r *intake) routeBatch(list []arrival, matches *router.Batch) []arrival {
 	n, now := r.p.node, time.Now()
 	for count := 0; len(list) > 0 && count < maxBatch && max(r.batch.Deliveries(), len(r.batch.Store.Ops)) < turnDeliveries; count++ {
 		a := list[0]
+		if count > 0 && r.waitsForDisk(&a, matches) {
+			break
+		}
 		if a.burst != nil {
 			a.burst = new(a.burst.Cut(1 + turnDeliveries/max(1, n.Router.Fanout(a.m, matches))))
 		}
