@@ -182,7 +182,6 @@ func TestTenants_CrowdedOutAfterAnAbsence(t *testing.T) {
 			short := x.Node(2)
 			short.Ledger.ShortDisk = func() (int64, int64) { return free, 4_000_000 }
 			short.Registry.Room = func() (queues, sessions int64) { return free - 4_000_000, -1 }
-			short.Registry.UsedDisk = func() int64 { return 1 << 30 }
 			x.Cut(1, 2)
 			scenario.Sleep(5 * time.Second)
 			n := accepted(beta.pub, mqtt.AtLeastOnce, 1000)
@@ -207,7 +206,6 @@ func TestTenants_CrowdedOutOfAnotherNode(t *testing.T) {
 		short := x.Node(2)
 		short.Ledger.ShortDisk = func() (free, minFree int64) { return 5_000_000, 4_000_000 }
 		short.Registry.Room = func() (queues, sessions int64) { return 1_000_000, -1 }
-		short.Registry.UsedDisk = func() int64 { return 1 << 30 }
 		expectAllAccepted(t, short, "beta-c", accepted(beta.pub, mqtt.AtLeastOnce, 100), 100)
 	})
 }

@@ -517,7 +517,7 @@ func (s *Server) Unstorable(qos mqtt.QoS, remembers func() bool, m *mqtt.Message
 // and to a tenant that is short of room because of others.
 func (s *Server) CheckQueues(m *mqtt.Message, b *router.Batch) error {
 	if s.Tenants.WhenFull(m.Mountpoint) == tenancy.Refuse ||
-		s.Tenants.Of(m.Mountpoint) != nil && (s.Registry.CrowdedOut(m.Mountpoint) || s.Router.NodeMayRefuse(m, maxAckedBurst, b)) {
+		s.Tenants.Of(m.Mountpoint) != nil && (s.Registry.SharesDisk(m.Mountpoint) || s.Router.NodeMayRefuse(m, maxAckedBurst, b)) {
 		return s.Router.Admit(m, b)
 	}
 	return nil

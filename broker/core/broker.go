@@ -251,7 +251,6 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		HighMemory:          func() bool { return p.Pressure.Level() >= pressure.High },
 		Room:                p.Pressure.Room,
 		ShortForTenantsOnly: p.Pressure.ShortForTenantsOnly,
-		UsedDisk:            p.Pressure.UsedDisk,
 		Memory:              p.Pressure.SessionMemory,
 		Pace:                b.Server.Pace,
 		Redistribute:        b.redistribute,

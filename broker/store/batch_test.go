@@ -68,3 +68,15 @@ func TestBatch_SizeWithLongClientIDs(t *testing.T) {
 		t.Errorf("%d bytes, want %d", b.Size(), want)
 	}
 }
+
+func TestBatch_SizeWithRecordsBetweenAppends(t *testing.T) {
+	var b Batch
+	m := &mqtt.Message{Payload: make([]byte, 1<<20)}
+	for _, id := range []string{"a", "b", "c"} {
+		b.Add(Op{Kind: Append, Key: mqtt.SessionKey{ClientID: id}, Entry: Entry{Queued: mqtt.Queued{Message: m}}})
+		b.PinRecord(id, []byte("x"))
+	}
+	if b.Size() > 2<<20 {
+		t.Errorf("%d bytes", b.Size())
+	}
+}

@@ -264,7 +264,7 @@ const MaxRewrite = 16 << 10
 
 // Sizes calls f with the part of Size of each series of changes in one mountpoint.
 func (b *Batch) Sizes(f func(mountpoint string, bytes int)) {
-	var last *mqtt.Message
+	var last, appended *mqtt.Message // records may lie between the appends of one message
 	series, n := "", 0
 	for i := range b.Ops {
 		op := &b.Ops[i]
@@ -293,9 +293,12 @@ func (b *Batch) Sizes(f func(mountpoint string, bytes int)) {
 		if op.Session != nil {
 			n += len(op.Session.Username) // it has the grants and the ended subscriptions
 		}
-		if m != nil && m != last {
+		if m != nil && m != last && m != appended {
 			n += m.Size()
 			last = m
+		}
+		if op.Kind == Append {
+			appended = m
 		}
 		if s := op.Entry.Delivery.Share; s != nil {
 			n += len(s.Name) + len(s.Filter)

@@ -58,12 +58,6 @@ func (l *Ledger) MarginIsClosed() bool {
 	return minFree > 0 && free < minFree+minFree/transitMargin
 }
 
-// MarginIsOpen reports whether the disk is short of space, but data in transit still passes.
-func (l *Ledger) MarginIsOpen() bool {
-	_, minFree := l.shortDisk()
-	return minFree > 0 && !l.MarginIsClosed()
-}
-
 // checkMargin is CheckMargin for a tenant that has so many bytes.
 func (l *Ledger) checkMargin(has, n int64) error {
 	free, minFree := l.shortDisk()

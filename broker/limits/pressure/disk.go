@@ -336,14 +336,6 @@ func (w *Watch) FreeDisk() int64 { return w.space.free.Load() }
 // DiskSize returns the size in bytes of that file system.
 func (w *Watch) DiskSize() int64 { return w.space.size.Load() }
 
-// UsedDisk returns the bytes of that file system that are not free. w may be nil.
-func (w *Watch) UsedDisk() int64 {
-	if w == nil {
-		return 0
-	}
-	return max(0, w.DiskSize()-w.FreeDisk())
-}
-
 // MinDisk returns the bytes to keep free, at the last sample.
 func (w *Watch) MinDisk() int64 { return w.space.need.Load() }
 

@@ -68,31 +68,27 @@ func TestDiskMargin_Queues(t *testing.T) {
 			live, _ := b.Connect(persistent("s2"))
 			live.Subscribe(mqtt.AtLeastOnce, "b")
 			p, _ := b.Connect(clean("p"))
-			m, dropped := packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)}, b.Metrics.Dropped(int(mqtt.DropUserFull))
-			expectAccepted(t, b, want, func(int) bool {
-				before := dropped.Count()
-				code := p.Publish(m)
-				if choice == "refuse" {
-					return code == mqtt.Success
-				}
-				return dropped.Count() == before
-			})
+			m := packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)}
+			expectAccepted(t, b, want, func(int) bool { return p.Publish(m) == mqtt.Success })
 			m.Topic = "b"
 			if code := p.Publish(m); code != mqtt.Success || len(drain(live)) != largeItem {
 				t.Errorf("a subscriber that keeps up is not served: %v", code)
+			}
+			for range 200 { // more than the overflow reserve
+				b.Pressure.SetDisk(minFreeDisk*9/8, minFreeDisk)
+				if code := p.Publish(m); code != mqtt.Success || len(drain(live)) != largeItem {
+					t.Fatalf("nor in the lower half of the margin: %v", code)
+				}
 			}
 		})
 	}
 }
 
-// TestDiskMargin_CrowdedOut: a tenant that has not filled the disk itself loses no acknowledged message to the margin.
+// TestDiskMargin_CrowdedOut: a tenant loses no acknowledged message to the margin.
 func TestDiskMargin_CrowdedOut(t *testing.T) {
 	for _, choice := range []string{"drop_new", "drop_oldest", "refuse"} {
 		for _, limits := range []string{"max_queued_bytes=100MB", "max_queued_bytes=unlimited"} {
 			inDiskMargin(t, limits+" queue_when_full="+choice, func(t *testing.T, b *brokertest.Broker, want int) {
-				if strings.HasSuffix(limits, "unlimited") {
-					b.Registry.UsedDisk = func() int64 { return 1 << 30 }
-				}
 				away, _ := b.Connect(persistent("s"))
 				away.Subscribe(mqtt.AtLeastOnce, "a")
 				away.Close()
@@ -303,7 +299,7 @@ func TestDiskMargin_RetainedCursor(t *testing.T) {
 
 // TestDiskMargin_Snapshot: the room for a snapshot stops the queues of a tenant, and no others.
 func TestDiskMargin_Snapshot(t *testing.T) {
-	for tenantName, drops := range map[string]bool{"acme": true, "beta": false} {
+	for tenantName, refuses := range map[string]bool{"acme": true, "beta": false} {
 		synctest.Test(t, func(t *testing.T) {
 			w := pressure.NewFixed(0, 0)
 			w.Reserve(1)
@@ -319,8 +315,8 @@ func TestDiskMargin_Snapshot(t *testing.T) {
 				w.SetDisk(3*minFreeDisk, minFreeDisk)
 				p.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 10_000)})
 			}
-			if n := b.Metrics.Dropped(int(mqtt.DropUserFull)).Count(); (n > 0) != drops {
-				t.Errorf("with the tenant %s, acme has lost %d messages", tenantName, n)
+			if n := b.Metrics.MessagesRefused.Count(); (n > 0) != refuses {
+				t.Errorf("with the tenant %s, %d messages of acme are refused", tenantName, n)
 			}
 		})
 	}

@@ -23,8 +23,9 @@ type Queue interface {
 	HasSpareRoom(m *mqtt.Message, d mqtt.Delivery) bool
 	// MayGetRoom reports whether waiting helps if there is no room: messages are queued or in flight, or memory or disk space is short for a while.
 	MayGetRoom() bool
-	// CrowdedOut reports whether a QoS 1 or 2 delivery finds no room only because others have filled the disk. It does not keep m.
-	CrowdedOut(m *mqtt.Message, d mqtt.Delivery) bool
+	// LacksDisk reports whether a tenant's QoS 1 or 2 delivery exceeds its share of the disk and no other limit, and whether it would then be
+	// dropped because the overflow reserve is used up. So many other sessions need that for m, too. It does not keep m.
+	LacksDisk(m *mqtt.Message, d mqtt.Delivery, others int) (lacks, drops bool)
 	// Payer returns the principal that is charged for the messages.
 	Payer() mqtt.Principal
 	admitter
@@ -167,29 +168,37 @@ func (r *Router) NodeMayRefuse(m *mqtt.Message, n int, b *Batch) bool {
 	return false
 }
 
-// ReceiverIsCrowdedOut reports whether Queue.CrowdedOut is true for a session that Receive would give a message from another node. In
-// a share group, that must hold for all members on this node. It changes nothing.
-func (r *Router) ReceiverIsCrowdedOut(m *mqtt.Message, share *mqtt.Share, b *Batch) bool {
+// ReceiverLacksDisk reports whether Receive might drop a message from another node, see Queue.LacksDisk. In a share group, that must
+// hold for all members on this node. It changes nothing.
+func (r *Router) ReceiverLacksDisk(m *mqtt.Message, share *mqtt.Share, b *Batch) bool {
 	if share == nil {
 		r.matchLocal(m, b)
+		others := 0
 		return slices.ContainsFunc(b.result.Plain, func(x subtrie.Match[Subscriber]) bool {
 			d, ok := delivery(m, x)
 			q, local := x.Subscriber.(Queue)
-			return ok && local && d.QoS > mqtt.AtMostOnce && q.CrowdedOut(m, d)
+			if !ok || !local || d.QoS == mqtt.AtMostOnce {
+				return false
+			}
+			lacks, drops := q.LacksDisk(m, d, others)
+			if lacks {
+				others++
+			}
+			return drops
 		})
 	}
 	g, ok := subtrie.Of(r.subs).Group(m.Mountpoint, *share)
-	found := false
+	drops := false
 	for i := 0; ok && i < g.Members.Len(); i++ {
 		x := g.Members.At(i)
-		if q, local := x.Subscriber.(Queue); local {
-			if d := r.shared(m, &g, x); d.QoS == mqtt.AtMostOnce || !q.CrowdedOut(m, d) {
+		q, local := x.Subscriber.(Queue)
+		if d := r.shared(m, &g, x); local && d.QoS > mqtt.AtMostOnce {
+			if _, drops = q.LacksDisk(m, d, 0); !drops {
 				return false
 			}
-			found = true
 		}
 	}
-	return found
+	return drops
 }
 
 // admission is the result of Admit for the next message of a batch.

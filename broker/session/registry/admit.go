@@ -20,7 +20,7 @@ func (c *Client) Full(m *mqtt.Message, d mqtt.Delivery, others int) mqtt.DropRea
 	case others > 0 && c.reg.pools.queues.Check(c.payer, int64(others+1)*int64(m.Size())) != nil:
 		return mqtt.DropTenantFull
 	}
-	return c.full(m.Size(), d, false)
+	return c.fullForPublishers(m.Size(), d)
 }
 
 // Refuses implements router.Queue.
@@ -30,24 +30,20 @@ func (c *Client) Refuses(m *mqtt.Message, d mqtt.Delivery) bool {
 	return c.refuses(m.Size(), &d)
 }
 
-// CrowdedOut implements router.Queue.
-func (c *Client) CrowdedOut(m *mqtt.Message, d mqtt.Delivery) bool {
+// LacksDisk implements router.Queue.
+func (c *Client) LacksDisk(m *mqtt.Message, d mqtt.Delivery, others int) (lacks, drops bool) {
 	c.Lock()
 	defer c.Unlock()
-	return !c.dead && !c.forbids(m.Topic) && c.crowdedOut(m.Size(), &d)
+	if c.dead || c.forbids(m.Topic) || !c.lacksDisk(m.Size(), &d) {
+		return false, false
+	}
+	return true, c.reg.pools.overflow.CheckWithin(c.payer, int64(others+1)*int64(m.Size()), c.storeRoom()) != nil
 }
 
-// CrowdedOut reports whether the store is short of space, and a tenant is not the cause: it has max_queued_bytes, or its queues have at
-// most half of the used space. Its messages are then not dropped for lack of that space, whatever its queue_when_full is.
-func (r *Registry) CrowdedOut(mountpoint string) bool {
-	if r.Tenants.Of(mountpoint) == nil || r.queueRoom(mountpoint) < 0 {
-		return false
-	}
-	used := r.pools.queues.Used()
-	if r.UsedDisk != nil {
-		used = max(used, r.UsedDisk())
-	}
-	return r.maxQueued(mountpoint) != tenancy.Unlimited || r.pools.queues.UsedIn(mountpoint) <= used/2
+// SharesDisk reports whether a mountpoint is a tenant, and the store so short of space that shares apply. A share depends on what other
+// tenants store, so a message that exceeds it is not dropped, whatever queue_when_full is.
+func (r *Registry) SharesDisk(mountpoint string) bool {
+	return r.Tenants.Of(mountpoint) != nil && r.queueRoom(mountpoint) >= 0
 }
 
 // Defer reports whether a message that can wait elsewhere, such as a retained one, should: it exceeds a quota or allowance of which
@@ -76,12 +72,23 @@ func (c *Client) whenFull() tenancy.WhenFull { return c.reg.Tenants.WhenFull(c.k
 
 // refuses is Refuses for a message of a size in bytes.
 func (c *Client) refuses(size int, d *mqtt.Delivery) bool {
-	return c.whenFull() == tenancy.Refuse || c.crowdedOut(size, d) || d.Share != nil && c.lacksMemory(size, d) && c.reg.CrowdedOut(c.key.Mountpoint)
+	return c.whenFull() == tenancy.Refuse || c.lacksDisk(size, d) || d.Share != nil && c.lacksMemory(size, d) && c.reg.SharesDisk(c.key.Mountpoint)
 }
 
-// crowdedOut reports whether a QoS 1 or 2 message exceeds nothing but a share of the disk, and Registry.CrowdedOut is true.
-func (c *Client) crowdedOut(size int, d *mqtt.Delivery) bool {
-	return !c.dead && c.reg.CrowdedOut(c.key.Mountpoint) && c.overOwnLimit(size) == mqtt.DropNone && !c.lacksMemory(size, d) &&
+// fullForPublishers is full, except that a subscriber that keeps up may use the overflow reserve if it lacksDisk.
+func (c *Client) fullForPublishers(size int, d mqtt.Delivery) mqtt.DropReason {
+	full := c.full(size, d, false)
+	if full == mqtt.DropUserFull && c.keepsUp(size) && c.lacksDisk(size, &d) && c.reg.pools.overflow.CheckWithin(c.payer, int64(size), c.storeRoom()) == nil {
+		return mqtt.DropNone
+	}
+	return full
+}
+
+func (c *Client) keepsUp(size int) bool { return c.online && c.messageBytes()+int64(size) <= granule }
+
+// lacksDisk reports whether a tenant's QoS 1 or 2 message exceeds a share of the disk, and no other limit.
+func (c *Client) lacksDisk(size int, d *mqtt.Delivery) bool {
+	return !c.dead && c.reg.SharesDisk(c.key.Mountpoint) && c.overOwnLimit(size) == mqtt.DropNone && !c.lacksMemory(size, d) &&
 		c.overQuota(size, d, false) == mqtt.DropUserFull &&
 		c.reg.pools.queues.Check(c.payer, int64(size)) == nil // within max_queued_bytes
 }
@@ -111,7 +118,7 @@ func (c *Client) hasQuota(d *mqtt.Delivery) bool {
 // queue still applies its own limits.
 //
 // A message above a limit is charged to pools.overflow if older ones will be dropped for it, or if its publisher should
-// have been refused and no longer can be. A tenant that is crowded out uses the upper half of the disk's margin first.
+// have been refused and no longer can be.
 func (c *Client) admit(now time.Time, size int, d *mqtt.Delivery) (admitted bool, full mqtt.DropReason) {
 	if d.QoS == mqtt.AtMostOnce {
 		return false, c.overQuota(size, d, true)
@@ -128,9 +135,6 @@ func (c *Client) admit(now time.Time, size int, d *mqtt.Delivery) (admitted bool
 	refuses := c.refuses(size, d)
 	if refuses {
 		c.reg.fullQueues.add(now, c, size)
-		if c.reg.Ledger.MarginIsOpen() && c.crowdedOut(size, d) {
-			return true, mqtt.DropNone
-		}
 	}
 	evicts := !refuses && c.makesRoom(size, full)
 	taken := (evicts || refuses) && c.reg.pools.overflow.ReserveWithin(c.payer, int64(size), c.storeRoom()) == nil
@@ -161,10 +165,15 @@ func (c *Client) HasSpareRoom(m *mqtt.Message, d mqtt.Delivery) bool {
 	return full == mqtt.DropNone && (!c.online || c.belowHalf(m.Size()))
 }
 
-// chargeSpareRoom charges pools.overflow for a message of so many bytes that HasSpareRoom has accepted above the tenant's quota.
-func (c *Client) chargeSpareRoom(size int, d mqtt.Delivery) {
-	if d.Share != nil && !c.dead && c.key.Mountpoint != "" && c.overQuota(size, &d, false) == mqtt.DropTenantFull {
-		c.setCharge(c.reg.pools.overflow, &c.messages.overflow, c.messages.overflow+int64(size))
+// chargeOverflow charges pools.overflow for a message of so many bytes that HasSpareRoom has accepted above the tenant's quota, or Full above
+// its share of the disk.
+func (c *Client) chargeOverflow(size int, d mqtt.Delivery) {
+	if c.dead || c.key.Mountpoint == "" {
+		return
+	}
+	if d.Share != nil && c.overQuota(size, &d, false) == mqtt.DropTenantFull || c.keepsUp(size) && c.lacksDisk(size, &d) {
+		x := c.ensureCharges()
+		c.setCharge(c.reg.pools.overflow, &x.overflow, x.overflow+int64(size))
 	}
 }
 
@@ -178,7 +187,7 @@ func (c *Client) belowHalf(size int) bool {
 func (c *Client) MayGetRoom() bool {
 	c.Lock()
 	defer c.Unlock()
-	return c.hasMessages() || c.leavesOnDisk() || !c.dead && c.st.Persistent() && c.reg.CrowdedOut(c.key.Mountpoint)
+	return c.hasMessages() || c.leavesOnDisk() || !c.dead && c.st.Persistent() && c.reg.SharesDisk(c.key.Mountpoint)
 }
 
 func (c *Client) hasMessages() bool {

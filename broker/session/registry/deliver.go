@@ -42,7 +42,7 @@ func (c *Client) DeliverAdmitted(now time.Time, m *mqtt.Message, d mqtt.Delivery
 	o := func() outcome {
 		c.Lock()
 		defer c.Unlock()
-		c.chargeSpareRoom(m.Size(), d)
+		c.chargeOverflow(m.Size(), d)
 		return c.deliverRouted(now, m, d, true, b)
 	}()
 	return c.delivered(now, m, d, b, o)

@@ -55,18 +55,25 @@ func (r *Registry) Postpone(it mqtt.Queued, payer mqtt.Principal, b *store.Batch
 	return true
 }
 
+// mayPostpone lets the messages of a tenant use the upper half of the disk's margin, because they only move.
 func (r *Registry) mayPostpone(m *mqtt.Message, payer mqtt.Principal) bool {
-	size, payer := int64(m.Size()), ledger.Payer(m.Mountpoint, payer)
-	if r.CrowdedOut(m.Mountpoint) && !r.Ledger.MarginIsClosed() { // no publisher can be refused for it any more
-		return r.pools.queues.Check(payer, size) == nil
+	if r.SharesDisk(m.Mountpoint) && !r.Ledger.MarginIsClosed() {
+		return r.pools.queues.Check(ledger.Payer(m.Mountpoint, payer), int64(m.Size())) == nil
 	}
-	return r.pools.queues.CheckWithin(payer, size, r.queueRoom(m.Mountpoint)) == nil && r.pools.queues.CheckMargin(m.Mountpoint, size) == nil
+	return r.backlogTakes(m, payer)
+}
+
+// backlogTakes reports whether the backlog of a group has room for a new message.
+func (r *Registry) backlogTakes(m *mqtt.Message, payer mqtt.Principal) bool {
+	size := int64(m.Size())
+	room := r.queueRoom(m.Mountpoint)
+	return r.pools.queues.CheckWithin(ledger.Payer(m.Mountpoint, payer), size, room) == nil && r.pools.queues.CheckMargin(m.Mountpoint, size) == nil
 }
 
 // movesWait reports whether the stored messages of a share group must stay where they are, because they might have to be postponed and
 // could not. Called without any lock.
 func (r *Registry) movesWait(mountpoint string, share mqtt.Share) bool {
-	return r.Ledger.MarginIsClosed() && r.CrowdedOut(mountpoint) && r.MayPostpone != nil && r.MayPostpone(mountpoint, share)
+	return r.Ledger.MarginIsClosed() && r.SharesDisk(mountpoint) && r.MayPostpone != nil && r.MayPostpone(mountpoint, share)
 }
 
 // returnsToGroup calls Postpone for a QoS 1 or 2 message of a share group that was forwarded to the session, if that has no room for
@@ -76,11 +83,14 @@ func (c *Client) returnsToGroup(m *mqtt.Message, d mqtt.Delivery, b *store.Batch
 		c.reg.Postpone(mqtt.Queued{Message: m, Delivery: d}, c.payer, b)
 }
 
-// waitsInGroup calls Postpone for a QoS 1 or 2 message of a tenant's share group, if the member has no memory for it. Its share of that
+// waitsInGroup adds a QoS 1 or 2 message of a tenant's share group to the group's backlog, if the member has no memory for it. Its share of that
 // depends on other tenants. Called with the lock held.
 func (c *Client) waitsInGroup(m *mqtt.Message, d *mqtt.Delivery, b *store.Batch) bool {
-	return d.QoS > mqtt.AtMostOnce && c.reg.Tenants.Of(c.key.Mountpoint) != nil && c.lacksMemory(m.Size(), d) &&
-		c.reg.Postpone(mqtt.Queued{Message: m, Delivery: *d}, c.payer, b)
+	if d.QoS == mqtt.AtMostOnce || c.reg.Tenants.Of(c.key.Mountpoint) == nil || !c.lacksMemory(m.Size(), d) || !c.reg.backlogTakes(m, c.payer) {
+		return false
+	}
+	c.reg.addToBacklog(mqtt.Queued{Message: m, Delivery: *d}, c.payer, b)
+	return true
 }
 
 // addToBacklog is Postpone without the limits on disk space.

@@ -76,8 +76,6 @@ type Deps struct {
 	Room func() (queues, sessions int64)
 	// ShortForTenantsOnly, if set, reports whether the first result of Room applies only to tenants.
 	ShortForTenantsOnly func() bool
-	// UsedDisk, if set, returns the bytes that are in use on the store's file system.
-	UsedDisk func() int64
 	// Memory returns max_session_memory and memory_limit in bytes, 0 = unlimited; nil = both are unlimited.
 	Memory func() (sessions, limit int64)
 	// Pace is the method of conn.Server; nil = no pauses.

@@ -70,12 +70,12 @@ func (p *Peer) routeParcels(ch *channel) {
 	}
 }
 
-// waitsForDisk reports whether a session would have to drop an arrival, because others have filled the disk. It is false once there
+// waitsForDisk reports whether a session would have to drop an arrival, for lack of disk space. It is false once there
 // is a newer link, which brings the message again. Below min_free_disk, defers applies instead.
 func (r *intake) waitsForDisk(a *arrival, matches *router.Batch) bool {
 	n := r.p.node
-	return a.number.seq != 0 && n.Registry.Ledger.MarginIsClosed() && n.Registry.CrowdedOut(a.m.Mountpoint) && addressOf(a.share).Kind == 0 &&
-		n.Router.ReceiverIsCrowdedOut(a.m, a.share, matches) && !r.superseded()
+	return a.number.seq != 0 && n.Registry.SharesDisk(a.m.Mountpoint) && addressOf(a.share).Kind == 0 &&
+		n.Router.ReceiverLacksDisk(a.m, a.share, matches) && !r.superseded()
 }
 
 func (r *intake) superseded() bool {
