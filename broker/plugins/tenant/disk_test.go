@@ -178,11 +178,16 @@ func TestDiskMargin_DelayedMessagesWait(t *testing.T) {
 		away.Subscribe(mqtt.AtLeastOnce, "a")
 		away.Close()
 		p, _ := b.Connect(clean("p"))
-		const count = 200 // more than the overflow reserve takes
+		const count = 200
 		for range count {
 			b.Pressure.SetDisk(100<<30, minFreeDisk)
 			if code := p.Publish(packet.Publish{Topic: "$delayed/10/a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)}); code != mqtt.Success {
 				t.Fatal(code)
+			}
+		}
+		for _, pool := range b.Ledger.Pools() {
+			if pool.Budget().Name == "queues.overflow" {
+				pool.Charge(ledger.Mountpoint("beta"), pool.Capacity())
 			}
 		}
 		for range 200 {

@@ -169,7 +169,7 @@ func (r *Router) NodeMayRefuse(m *mqtt.Message, n int, b *Batch) bool {
 }
 
 // ReceiverLacksDisk reports whether Receive might drop a message from another node, see Queue.LacksDisk. In a share group, that must
-// hold for all members on this node. It changes nothing.
+// hold for a connected member, or for all on this node. It changes nothing.
 func (r *Router) ReceiverLacksDisk(m *mqtt.Message, share *mqtt.Share, b *Batch) bool {
 	if share == nil {
 		r.matchLocal(m, b)
@@ -188,17 +188,19 @@ func (r *Router) ReceiverLacksDisk(m *mqtt.Message, share *mqtt.Share, b *Batch)
 		})
 	}
 	g, ok := subtrie.Of(r.subs).Group(m.Mountpoint, *share)
-	drops := false
+	some, all := false, true
 	for i := 0; ok && i < g.Members.Len(); i++ {
 		x := g.Members.At(i)
 		q, local := x.Subscriber.(Queue)
 		if d := r.shared(m, &g, x); local && d.QoS > mqtt.AtMostOnce {
-			if _, drops = q.LacksDisk(m, d, 0); !drops {
-				return false
+			_, drops := q.LacksDisk(m, d, 0)
+			if drops && x.Subscriber.Readiness() > mqtt.Offline {
+				return true
 			}
+			some, all = some || drops, all && drops
 		}
 	}
-	return drops
+	return some && all
 }
 
 // admission is the result of Admit for the next message of a batch.

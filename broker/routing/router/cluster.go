@@ -102,6 +102,10 @@ func (r *Router) PublishViaHandoff(now time.Time, m *mqtt.Message, b *Batch) (de
 		if x, ok := s.(HandoffSubscriber); ok && d.QoS > mqtt.AtMostOnce {
 			r.metrics.RouterMatchesRemote.Inc(1)
 			x.DeliverViaHandoff(now, m, d, b.Checked && x.Refuses(m, d), &b.Store)
+		} else if q, ok := s.(Queue); ok && b.Checked && d.QoS > mqtt.AtMostOnce && q.Refuses(m, d) {
+			if q.DeliverAdmitted(now, m, d, &b.Store) {
+				b.AddFlush(s)
+			}
 		} else if _, flush := s.Deliver(now, burst, d, mqtt.Offline, &b.Store); flush {
 			b.AddFlush(s)
 		}

@@ -18,7 +18,7 @@ type Batch struct {
 	NoAck bool
 	// OncePerSession merges the deliveries for overlapping subscriptions even if they have different identifiers. One of these is kept.
 	OncePerSession bool
-	// Checked is set if the messages for PublishViaHandoff would have waited for room. A handoff queue that refuses publishers takes them.
+	// Checked is set if the messages for PublishViaHandoff would have waited for room. A queue that would refuse their publisher takes them.
 	Checked bool
 	// Stamp is that of the next message and of those derived from it, if they are retained in a cluster.
 	Stamp Stamp

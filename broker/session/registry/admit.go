@@ -20,7 +20,7 @@ func (c *Client) Full(m *mqtt.Message, d mqtt.Delivery, others int) mqtt.DropRea
 	case others > 0 && c.reg.pools.queues.Check(c.payer, int64(others+1)*int64(m.Size())) != nil:
 		return mqtt.DropTenantFull
 	}
-	return c.fullForPublishers(m.Size(), d)
+	return c.fullWithReserve(m.Size(), d, others)
 }
 
 // Refuses implements router.Queue.
@@ -34,10 +34,11 @@ func (c *Client) Refuses(m *mqtt.Message, d mqtt.Delivery) bool {
 func (c *Client) LacksDisk(m *mqtt.Message, d mqtt.Delivery, others int) (lacks, drops bool) {
 	c.Lock()
 	defer c.Unlock()
-	if c.dead || c.forbids(m.Topic) || !c.lacksDisk(m.Size(), &d) {
+	if c.dead || c.forbids(m.Topic) {
 		return false, false
 	}
-	return true, c.reg.pools.overflow.CheckWithin(c.payer, int64(others+1)*int64(m.Size()), c.storeRoom()) != nil
+	lacks = c.lacksDisk(m.Size(), &d) || c.needsBacklog(m.Size(), &d) && !c.reg.backlogTakes(m, c.payer) && c.withinTenantQuota(m.Size())
+	return lacks, lacks && !c.reserveTakes((others+1)*m.Size())
 }
 
 // SharesDisk reports whether a mountpoint is a tenant, and the store so short of space that shares apply. A share depends on what other
@@ -72,16 +73,30 @@ func (c *Client) whenFull() tenancy.WhenFull { return c.reg.Tenants.WhenFull(c.k
 
 // refuses is Refuses for a message of a size in bytes.
 func (c *Client) refuses(size int, d *mqtt.Delivery) bool {
-	return c.whenFull() == tenancy.Refuse || c.lacksDisk(size, d) || d.Share != nil && c.lacksMemory(size, d) && c.reg.SharesDisk(c.key.Mountpoint)
+	return c.whenFull() == tenancy.Refuse || c.lacksDisk(size, d) || c.needsBacklog(size, d) && c.reg.SharesDisk(c.key.Mountpoint)
 }
 
-// fullForPublishers is full, except that a subscriber that keeps up may use the overflow reserve if it lacksDisk.
-func (c *Client) fullForPublishers(size int, d mqtt.Delivery) mqtt.DropReason {
+// fullWithReserve is full, except that a subscriber that keeps up may use the overflow reserve if it lacksDisk. So many other sessions may need
+// that for the message, too.
+func (c *Client) fullWithReserve(size int, d mqtt.Delivery, others int) mqtt.DropReason {
 	full := c.full(size, d, false)
-	if full == mqtt.DropUserFull && c.keepsUp(size) && c.lacksDisk(size, &d) && c.reg.pools.overflow.CheckWithin(c.payer, int64(size), c.storeRoom()) == nil {
+	if full == mqtt.DropUserFull && c.keepsUp(size) && c.lacksDisk(size, &d) && c.reserveTakes((others+1)*size) {
 		return mqtt.DropNone
 	}
 	return full
+}
+
+func (c *Client) reserveTakes(bytes int) bool {
+	return c.reg.pools.overflow.CheckWithin(c.payer, int64(bytes), c.storeRoom()) == nil
+}
+
+func (c *Client) withinTenantQuota(size int) bool {
+	return c.reg.pools.queues.Check(c.payer, int64(size)) == nil
+}
+
+// needsBacklog reports whether a QoS 1 or 2 message of a tenant's share group has to wait in the group's backlog, see waitsInGroup.
+func (c *Client) needsBacklog(size int, d *mqtt.Delivery) bool {
+	return d.Share != nil && c.reg.Tenants.Of(c.key.Mountpoint) != nil && c.lacksMemory(size, d)
 }
 
 func (c *Client) keepsUp(size int) bool { return c.online && c.messageBytes()+int64(size) <= granule }
@@ -89,8 +104,7 @@ func (c *Client) keepsUp(size int) bool { return c.online && c.messageBytes()+in
 // lacksDisk reports whether a tenant's QoS 1 or 2 message exceeds a share of the disk, and no other limit.
 func (c *Client) lacksDisk(size int, d *mqtt.Delivery) bool {
 	return !c.dead && c.reg.SharesDisk(c.key.Mountpoint) && c.overOwnLimit(size) == mqtt.DropNone && !c.lacksMemory(size, d) &&
-		c.overQuota(size, d, false) == mqtt.DropUserFull &&
-		c.reg.pools.queues.Check(c.payer, int64(size)) == nil // within max_queued_bytes
+		c.overQuota(size, d, false) == mqtt.DropUserFull && c.withinTenantQuota(size)
 }
 
 // lacksMemory reports whether a message exceeds a fair share of the memory, and cannot wait in the session's queue on disk.
@@ -158,9 +172,9 @@ func (c *Client) HasSpareRoom(m *mqtt.Message, d mqtt.Delivery) bool {
 	if c.leavesOnDisk() && c.reg.mayPostpone(m, c.payer) {
 		return false
 	}
-	full := c.full(m.Size(), d, false)
+	full := c.fullWithReserve(m.Size(), d, 0)
 	if full == mqtt.DropTenantFull && c.online { // otherwise the messages that fill the quota could never leave
-		return c.reg.pools.overflow.CheckWithin(c.payer, int64(m.Size()), c.storeRoom()) == nil && c.belowHalf(m.Size())
+		return c.reserveTakes(m.Size()) && c.belowHalf(m.Size())
 	}
 	return full == mqtt.DropNone && (!c.online || c.belowHalf(m.Size()))
 }

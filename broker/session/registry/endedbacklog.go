@@ -158,7 +158,9 @@ func (r *Registry) reserveEndedPage(mountpoint string) (release func()) {
 
 // passEndedPage handles the next page for passOnEnded and returns how many messages have left, or sets x.awaited.
 func (r *Registry) passEndedPage(c *Client, x *endedBacklog) (int, error) {
-	full := func(share *mqtt.Share) bool { return r.groupIsFull(x.Session.Mountpoint, *share) }
+	full := func(share *mqtt.Share) bool {
+		return !x.OfGroup && r.movesWait(x.Session.Mountpoint, *share) || r.groupIsFull(x.Session.Mountpoint, *share)
+	}
 	if x.awaited != nil && full(x.awaited) { // which may be slow, and must not hold up other groups
 		return 0, r.Store.Refuses(false)
 	}
@@ -230,9 +232,6 @@ func (r *Registry) commitEndedPage(c *Client, x *endedBacklog, page, shared []mq
 // groupIsFull reports whether the next page of a backlog should wait, because the connected members of a share group, or the
 // handoff queues for their nodes, have no room. It may wait for other nodes.
 func (r *Registry) groupIsFull(mountpoint string, group mqtt.Share) bool {
-	if r.movesWait(mountpoint, group) {
-		return true
-	}
 	connected, ready := r.allTakers(mountpoint, group, true)
 	return connected && !ready
 }

@@ -62,7 +62,7 @@ func (r *Registry) FullSubscriptions(now time.Time, f func(mountpoint string, of
 			last.size = 1
 		}
 		c.Lock()
-		if d := (mqtt.Delivery{QoS: mqtt.AtLeastOnce}); c.dead || c.fullForPublishers(last.size, d) == mqtt.DropNone || !c.refuses(last.size, &d) {
+		if d := (mqtt.Delivery{QoS: mqtt.AtLeastOnce}); c.dead || c.fullWithReserve(last.size, d, 0) == mqtt.DropNone || !c.refuses(last.size, &d) {
 			q.mu.Lock()
 			delete(q.clients, c)
 			q.mu.Unlock()

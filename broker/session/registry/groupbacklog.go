@@ -70,10 +70,15 @@ func (r *Registry) backlogTakes(m *mqtt.Message, payer mqtt.Principal) bool {
 	return r.pools.queues.CheckWithin(ledger.Payer(m.Mountpoint, payer), size, room) == nil && r.pools.queues.CheckMargin(m.Mountpoint, size) == nil
 }
 
-// movesWait reports whether the stored messages of a share group must stay where they are, because they might have to be postponed and
-// could not. Called without any lock.
+// movesWait reports whether the stored messages that leave a member of a share group must stay where they are: they might have to be postponed
+// and could not, and the overflow reserve has no room for a page. Called without any lock.
 func (r *Registry) movesWait(mountpoint string, share mqtt.Share) bool {
-	return r.Ledger.MarginIsClosed() && r.SharesDisk(mountpoint) && r.MayPostpone != nil && r.MayPostpone(mountpoint, share)
+	if !r.Ledger.MarginIsClosed() || !r.SharesDisk(mountpoint) || r.MayPostpone == nil || !r.MayPostpone(mountpoint, share) {
+		return false
+	}
+	_, limit := r.memory()
+	page := session.LoadBytes + limit/256 // with the largest message of a tenant
+	return r.pools.overflow.CheckWithin(ledger.Mountpoint(mountpoint), 2*page, r.queueRoom(mountpoint)) != nil
 }
 
 // returnsToGroup calls Postpone for a QoS 1 or 2 message of a share group that was forwarded to the session, if that has no room for
@@ -86,7 +91,7 @@ func (c *Client) returnsToGroup(m *mqtt.Message, d mqtt.Delivery, b *store.Batch
 // waitsInGroup adds a QoS 1 or 2 message of a tenant's share group to the group's backlog, if the member has no memory for it. Its share of that
 // depends on other tenants. Called with the lock held.
 func (c *Client) waitsInGroup(m *mqtt.Message, d *mqtt.Delivery, b *store.Batch) bool {
-	if d.QoS == mqtt.AtMostOnce || c.reg.Tenants.Of(c.key.Mountpoint) == nil || !c.lacksMemory(m.Size(), d) || !c.reg.backlogTakes(m, c.payer) {
+	if d.QoS == mqtt.AtMostOnce || !c.needsBacklog(m.Size(), d) || !c.reg.backlogTakes(m, c.payer) {
 		return false
 	}
 	c.reg.addToBacklog(mqtt.Queued{Message: m, Delivery: *d}, c.payer, b)
