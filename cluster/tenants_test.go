@@ -197,6 +197,30 @@ func TestTenants_CrowdedOutAfterAnAbsence(t *testing.T) {
 	}
 }
 
+// TestTenants_BroadcastCrossesTheDiskShare: each session has room for the first message, but not all together.
+func TestTenants_BroadcastCrossesTheDiskShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const sessions = 300
+		x, _, beta := twoTenants(t)
+		short := x.Node(2)
+		for i := range sessions {
+			c, _ := short.Connect(scenario.Persistent(fmt.Sprint("beta-", i)))
+			c.Subscribe(mqtt.AtLeastOnce, "a")
+			c.Close()
+		}
+		beta.sub.Close()
+		scenario.Converge(x)
+		short.Ledger.ShortDisk = func() (free, minFree int64) { return 4_500_000, 4_000_000 }
+		short.Registry.Room = func() (queues, sessions int64) { return 500_000, -1 }
+		accepted(beta.pub, mqtt.AtLeastOnce, 5)
+		scenario.Sleep(10 * time.Second)
+		_, bytes := short.Registry.Usage("beta")
+		if n := short.Tenants.Of("beta").Dropped.Load(); n > 0 || bytes/(sessions*20_000) != 1 {
+			t.Errorf("%d deliveries are dropped, and %d bytes stored; want one message for each session", n, bytes)
+		}
+	})
+}
+
 // TestTenants_CrowdedOutOfAnotherNode: the disk is short only at the subscriber's node.
 func TestTenants_CrowdedOutOfAnotherNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -203,6 +203,14 @@ func (r *Router) ReceiverLacksDisk(m *mqtt.Message, share *mqtt.Share, b *Batch)
 	return some && all
 }
 
+// dropsForDisk is the second result of Queue.LacksDisk, and false for other subscribers.
+func dropsForDisk(s Subscriber, m *mqtt.Message, d mqtt.Delivery) (drops bool) {
+	if q, local := s.(Queue); local {
+		_, drops = q.LacksDisk(m, d, 0)
+	}
+	return drops
+}
+
 // admission is the result of Admit for the next message of a batch.
 type admission struct {
 	granted bool

@@ -18,7 +18,8 @@ type Batch struct {
 	NoAck bool
 	// OncePerSession merges the deliveries for overlapping subscriptions even if they have different identifiers. One of these is kept.
 	OncePerSession bool
-	// Checked is set if the messages for PublishViaHandoff would have waited for room. A queue that would refuse their publisher takes them.
+	// Checked is set if the next messages would have waited for room, and have no publisher to refuse. A queue that has lost its room
+	// since, for example to the other receivers, takes them all the same.
 	Checked bool
 	// Stamp is that of the next message and of those derived from it, if they are retained in a cluster.
 	Stamp Stamp
@@ -253,7 +254,7 @@ func (b *Batch) deliver(now time.Time, burst *packet.Burst, s Subscriber, d mqtt
 		b.onDelivery(s, d)
 		return burst.Count
 	}
-	if b.admission.granted && d.QoS > mqtt.AtMostOnce && !b.admission.full[s] {
+	if d.QoS > mqtt.AtMostOnce && (b.admission.granted && !b.admission.full[s] || b.Checked && dropsForDisk(s, burst.Template, d)) {
 		if q, ok := s.(admitter); ok {
 			if q.DeliverAdmitted(now, burst.Message(0), d, &b.Store) {
 				b.AddFlush(s)

@@ -113,6 +113,7 @@ func (r *intake) routeBatch(list []arrival, matches *router.Batch) []arrival {
 		}
 		// The message may have been acknowledged, so each session must get it. Their number is limited by their memory.
 		r.batch.OncePerSession = a.m.QoS > mqtt.AtMostOnce && a.share == nil && n.ExceedsFanout(a.m, matches)
+		r.batch.Checked = a.number.seq != 0 && n.Registry.SharesDisk(a.m.Mountpoint) // by waitsForDisk
 		if a.burst == nil || list[0].burst.Count == 0 {
 			list[0], list = arrival{}, list[1:]
 		} else {
