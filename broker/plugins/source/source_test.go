@@ -186,11 +186,11 @@ func TestLargeBatchStaysInKafka(t *testing.T) {
 func TestCompressedBacklogTakesSeveralFetches(t *testing.T) {
 	t.Parallel()
 	r := &rig{t: t, kafka: kafkatest.Start(t, 1, "a")}
-	r.Broker = brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 256<<20), Plugins: []broker.Plugin{source.Plugin()},
-		Set: []string{"source.s.url=" + r.kafka.URL("a"), "source.s.topic=t"}})
-	for range 12 {
+	for range 12 { // before the start, or each would be fetched alone
 		r.kafka.Produce("a", "k", strings.Repeat("x", 1<<20))
 	}
+	r.Broker = brokertest.Start(t, brokertest.Options{Pressure: pressure.NewFixed(0, 256<<20), Plugins: []broker.Plugin{source.Plugin()},
+		Set: []string{"source.s.url=" + r.kafka.URL("a"), "source.s.topic=t"}})
 	r.commits(12)
 	if n := r.kafka.Departures(); n > 0 {
 		t.Errorf("the source has left its group %d times: a full fetch is no failure", n)
