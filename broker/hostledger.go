@@ -57,6 +57,12 @@ func (h *Host) MemoryLimit() int64 {
 	return limit
 }
 
+// QuotaCapacity returns the sum of the tenants' max_queued_bytes that fits on the disk, and the part of it that can be reserved against
+// tenants without that limit. Both are in bytes, and -1 without a store on disk.
+func (h *Host) QuotaCapacity() (fits, reservable int64) {
+	return h.broker.core.Pressure.QuotaCapacity()
+}
+
 // RecordCost returns the mountpoint that a shared record belongs to, and the bytes of memory that it needs together with all
 // that is derived from it.
 type RecordCost = records.Cost

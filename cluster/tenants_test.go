@@ -46,6 +46,10 @@ func twoTenantsOnDisks(t *testing.T, latency time.Duration, set ...string) (x *c
 }
 
 func twoTenantsWith(t *testing.T, o clustertest.Options) (x *clustertest.Nodes, acme, beta tenantPair) {
+	return twoTenantsOn(t, 2, o)
+}
+
+func twoTenantsOn(t *testing.T, nodes int, o clustertest.Options) (x *clustertest.Nodes, acme, beta tenantPair) {
 	o.Log, o.Set = slog.New(slog.DiscardHandler), append(o.Set, "plugins.by_prefix=on", "allow_anonymous=off")
 	o.Plugins = func() []broker.Plugin {
 		return []broker.Plugin{brokertest.Hooks("by_prefix", byPrefix{}), delayed.Plugin()}
@@ -53,7 +57,7 @@ func twoTenantsWith(t *testing.T, o clustertest.Options) (x *clustertest.Nodes, 
 	o.Break = func(b *core.Broker) {
 		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
 	}
-	x = clustertest.Open(t, 2, o)
+	x = clustertest.Open(t, nodes, o)
 	connect := func(tenant string) (p tenantPair) {
 		p.sub, _ = x.Node(2).Connect(scenario.Persistent(tenant + "-c"))
 		p.sub.Subscribe(mqtt.ExactlyOnce, "a")
@@ -97,7 +101,7 @@ func TestTenants_HandoffQueueKeepsTheDiskMargin(t *testing.T) {
 		x, acme, beta := twoTenants(t)
 		x.Node(2).Kill()
 		scenario.Quiesce()
-		x.Node(1).Ledger.ShortDisk = func() (free, minFree int64) { return 5_000_000, 4_000_000 }
+		x.Node(1).Ledger.ShortDisk = func(string) (free, minFree int64) { return 5_000_000, 4_000_000 }
 		n := accepted(acme.pub, mqtt.ExactlyOnce, 60)
 		scenario.PublishEach(t, beta.pub, strings.Repeat("x", 20_000))
 		if pool := poolOf(x.Node(1), "handoff."+x.Node(2).Name); pool.UsedIn("acme") > 250_000 || pool.UsedIn("beta") == 0 {
@@ -180,8 +184,8 @@ func TestTenants_CrowdedOutAfterAnAbsence(t *testing.T) {
 			beta.sub.Close()
 			scenario.Quiesce()
 			short := x.Node(2)
-			short.Ledger.ShortDisk = func() (int64, int64) { return free, 4_000_000 }
-			short.Registry.Room = func() (queues, sessions int64) { return free - 4_000_000, -1 }
+			short.Ledger.ShortDisk = func(string) (int64, int64) { return free, 4_000_000 }
+			short.Registry.QueueRoom = func(string) int64 { return free - 4_000_000 }
 			x.Cut(1, 2)
 			scenario.Sleep(5 * time.Second)
 			n := accepted(beta.pub, mqtt.AtLeastOnce, 1000)
@@ -197,6 +201,32 @@ func TestTenants_CrowdedOutAfterAnAbsence(t *testing.T) {
 	}
 }
 
+// TestTenants_CrowdedOutAfterAMigration: more messages than the overflow reserve takes follow a session by way of its previous node.
+func TestTenants_CrowdedOutAfterAMigration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _, beta := twoTenantsOn(t, 3, clustertest.Options{})
+		beta.sub.Close()
+		scenario.Quiesce()
+		short := x.Node(3)
+		short.Ledger.ShortDisk = func(string) (free, minFree int64) { return 4_500_000, 4_000_000 }
+		short.Registry.QueueRoom = func(string) int64 { return 500_000 }
+		x.Cut(1, 2)
+		scenario.Sleep(5 * time.Second)
+		n := accepted(beta.pub, mqtt.AtLeastOnce, 1000)
+		c, ack := short.Connect(scenario.Persistent("beta-c"))
+		c.Close()
+		x.Heal()
+		scenario.Sleep(time.Minute)
+		if _, bytes := short.Registry.Usage("beta"); bytes > 5_000_000 {
+			t.Errorf("%d bytes are stored; the rest should wait at the previous node", bytes)
+		}
+		c, _ = short.Connect(scenario.Persistent("beta-c"))
+		if got := len(scenario.ReceiveAll(t, c)); got != 1000 || n != 1000 || !ack.SessionPresent {
+			t.Errorf("%d of %d messages arrive, and %d are dropped", got, n, short.Tenants.Of("beta").Dropped.Load())
+		}
+	})
+}
+
 // TestTenants_BroadcastCrossesTheDiskShare: each session has room for the first message, but not all together.
 func TestTenants_BroadcastCrossesTheDiskShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -210,8 +240,8 @@ func TestTenants_BroadcastCrossesTheDiskShare(t *testing.T) {
 		}
 		beta.sub.Close()
 		scenario.Converge(x)
-		short.Ledger.ShortDisk = func() (free, minFree int64) { return 4_500_000, 4_000_000 }
-		short.Registry.Room = func() (queues, sessions int64) { return 500_000, -1 }
+		short.Ledger.ShortDisk = func(string) (free, minFree int64) { return 4_500_000, 4_000_000 }
+		short.Registry.QueueRoom = func(string) int64 { return 500_000 }
 		accepted(beta.pub, mqtt.AtLeastOnce, 5)
 		scenario.Sleep(10 * time.Second)
 		_, bytes := short.Registry.Usage("beta")
@@ -228,8 +258,8 @@ func TestTenants_CrowdedOutOfAnotherNode(t *testing.T) {
 		beta.sub.Close()
 		scenario.Quiesce()
 		short := x.Node(2)
-		short.Ledger.ShortDisk = func() (free, minFree int64) { return 5_000_000, 4_000_000 }
-		short.Registry.Room = func() (queues, sessions int64) { return 1_000_000, -1 }
+		short.Ledger.ShortDisk = func(string) (free, minFree int64) { return 5_000_000, 4_000_000 }
+		short.Registry.QueueRoom = func(string) int64 { return 1_000_000 }
 		expectAllAccepted(t, short, "beta-c", accepted(beta.pub, mqtt.AtLeastOnce, 100), 100)
 	})
 }

@@ -207,10 +207,10 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.Failovers.host = b
 	b.Tenants = p.tenants
 	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil },
-		DiskRoom: p.Pressure.DiskRoom, ShortDisk: p.Pressure.ShortDiskOfTenants}
+		DiskRoom:  func(mountpoint string) int64 { return p.Pressure.DiskRoom(b.diskClass(mountpoint)) },
+		ShortDisk: func(mountpoint string) (free, minFree int64) { return p.Pressure.ShortDiskFor(b.diskClass(mountpoint)) }}
 	if !p.failedOver {
 		b.Tenants.AbsentNodes, b.Tenants.DiskRest, b.Tenants.ProcessorTime = b.Ledger.AbsentNodes, p.Pressure.DiskRest, p.Pressure.ProcessorTime
-		p.Pressure.SetTenants(func() bool { return len(b.Tenants.All()) > 0 })
 	}
 	clustered := func() bool { return p.failedOver || p.Shared != nil && p.Shared.Clustered() }
 	b.Ledger.MaxMemory = func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().Memory }
@@ -246,21 +246,24 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 			b.Router.Unsubscribe(c.Key().Mountpoint, sub, c)
 		},
 		Publish: b.Server.PublishWill, SuppressWills: func() bool { return b.settings.Load().Session.SuppressTakeover },
-		MightReceive:        b.mightReceive,
-		OnDrop:              b.dropped,
-		HighMemory:          func() bool { return p.Pressure.Level() >= pressure.High },
-		Room:                p.Pressure.Room,
-		ShortForTenantsOnly: p.Pressure.ShortForTenantsOnly,
-		Memory:              p.Pressure.SessionMemory,
-		Pace:                b.Server.Pace,
-		Redistribute:        b.redistribute,
-		Members:             b.members,
-		MayPostpone:         b.Router.MayPostpone,
-		HasConnected:        b.Router.HasConnected,
-		Subscribes:          func(c *registry.Client, m *mqtt.Message) bool { return b.Router.Subscribes(c, m) },
+		MightReceive: b.mightReceive,
+		OnDrop:       b.dropped,
+		HighMemory:   func() bool { return p.Pressure.Level() >= pressure.High },
+		QueueRoom:    func(mountpoint string) int64 { return p.Pressure.QueueRoom(b.diskClass(mountpoint)) },
+		SessionRoom:  p.Pressure.SessionRoom,
+		Memory:       p.Pressure.SessionMemory,
+		Pace:         b.Server.Pace,
+		Redistribute: b.redistribute,
+		Members:      b.members,
+		MayPostpone:  b.Router.MayPostpone,
+		HasConnected: b.Router.HasConnected,
+		Subscribes:   func(c *registry.Client, m *mqtt.Message) bool { return b.Router.Subscribes(c, m) },
 	})
 	b.Server.Registry, b.Router.Postpone = b.Registry, b.Registry.Postpone
 	b.Server.ChargeTo(b.Ledger)
+	if !p.failedOver {
+		p.Pressure.SetQuotas(b.quotas)
+	}
 	if p.Shared != nil && p.Shared.Clustered() {
 		b.Server.Admission = conn.NewAdmission(p.Shared.Blank)
 	}

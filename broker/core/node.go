@@ -180,7 +180,7 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 		if deliveries >= dueDeliveries || admitted >= dueAdmitted {
 			return false
 		}
-		if tenant && b.Ledger.DiskIsShort() {
+		if tenant && b.Ledger.DiskIsShort(lane.Mountpoint) {
 			growth += int64(max(0, b.Router.RecordedBytes(e.Message)-e.Message.Size())) // the space of the entry becomes free
 			noRoom = b.Ledger.CheckDisk(lane.Mountpoint, ledger.Mountpoint(lane.Mountpoint), growth)
 		}

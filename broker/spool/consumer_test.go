@@ -145,7 +145,7 @@ func TestNote_KeepsOutOfTheMargin(t *testing.T) {
 	for free, want := range map[int64]int{1300: 0, 1900: 500} {
 		set, s := open(t, newDisk(), Config{Note: func(*mqtt.Message) ([]byte, *ledger.Hold) { return make([]byte, 500), nil }})
 		set.ledger.IsTenant = func(string) bool { return true }
-		set.ledger.ShortDisk = func() (int64, int64) { return free, 1000 }
+		set.ledger.ShortDisk = func(string) (int64, int64) { return free, 1000 }
 		var b store.Batch
 		s.Record(time.Now(), packet.Single(&mqtt.Message{Mountpoint: "acme", Topic: "t"}), true, &b)
 		check(set.commit(&b))
@@ -163,7 +163,7 @@ func TestConsumer_DeadLettersKeepOutOfTheMargin(t *testing.T) {
 	}
 	free := int64(1100)
 	set.ledger.IsTenant = func(string) bool { return true }
-	set.ledger.ShortDisk = func() (int64, int64) { return free, 1000 }
+	set.ledger.ShortDisk = func(string) (int64, int64) { return free, 1000 }
 	c := s.NewConsumer(ConsumerConfig{Mountpoint: "acme"})
 	list := must(c.Lease(2, 1<<20))
 	c.Reject(list[0], "bad")

@@ -100,7 +100,7 @@ func (s *Spool) exceedsShareLocked(owner mqtt.Principal, size int64) bool {
 
 // checkDiskLocked returns a *Refusal if m, which may be nil, would exceed a share of the disk.
 func (s *Spool) checkDiskLocked(m *mqtt.Message) error {
-	if m == nil || !s.set.ledger.DiskIsShort() {
+	if m == nil || !s.set.ledger.DiskIsShort(m.Mountpoint) && !s.set.ledger.DiskIsShort(m.Publisher.Mountpoint) {
 		return nil
 	}
 	left := s.stats.MaxBytes - s.stats.Bytes - s.pendingBytes

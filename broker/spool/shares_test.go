@@ -116,7 +116,7 @@ func TestFair_DropOldestTakesFromTheLargestUser(t *testing.T) {
 func TestDisk_MovedMessagesCountEverywhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		room := int64(1_000_000)
-		l := &ledger.Ledger{IsTenant: func(mountpoint string) bool { return mountpoint == "acme" }, DiskRoom: func(bool) int64 { return room }}
+		l := &ledger.Ledger{IsTenant: func(mountpoint string) bool { return mountpoint == "acme" }, DiskRoom: func(string) int64 { return room }}
 		set := must(Open(newDisk(), l, "node", func() {}))
 		defer set.Close()
 		for _, place := range []string{"", "archive", "acme"} {
@@ -138,7 +138,7 @@ func TestDisk_MovedMessagesCountEverywhere(t *testing.T) {
 func TestDisk_OneShareForAllSpoolsOfATenant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		room := int64(1_000_000)
-		l := &ledger.Ledger{IsTenant: func(string) bool { return true }, DiskRoom: func(bool) int64 { return room }}
+		l := &ledger.Ledger{IsTenant: func(string) bool { return true }, DiskRoom: func(string) int64 { return room }}
 		set := must(Open(newDisk(), l, "node", func() {}))
 		defer set.Close()
 		of := func(mountpoint, user string) *mqtt.Message {

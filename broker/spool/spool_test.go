@@ -352,7 +352,7 @@ func receive(s *Set, p *Parcel) error { return s.Import(p.Target, p.Entries, fal
 func TestMove_KeepsOutOfTheMargin(t *testing.T) {
 	set, _ := open(t, newDisk(), Config{})
 	for free, declined := range map[int64]bool{1200: true, 1300: false} {
-		set.ledger.ShortDisk = func() (int64, int64) { return free, 1000 }
+		set.ledger.ShortDisk = func(string) (int64, int64) { return free, 1000 }
 		if err := set.Accepts("", true); errors.Is(err, ErrDeclined) != declined {
 			t.Errorf("with %d bytes free: %v", free, err)
 		}

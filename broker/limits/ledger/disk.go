@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -73,24 +74,26 @@ func (l *Ledger) ForgetOnDisk(mountpoint string, p *Pool) {
 	}
 }
 
-// DiskIsShort reports whether CheckDisk may fail at present. It takes no lock.
-func (l *Ledger) DiskIsShort() bool { return l.DiskRoom != nil && l.DiskRoom(true) >= 0 }
+// DiskIsShort reports whether CheckDisk may fail at present for what a mountpoint pays. It takes no lock.
+func (l *Ledger) DiskIsShort(mountpoint string) bool { return l.diskRoom(mountpoint) >= 0 }
+
+func (l *Ledger) diskRoom(mountpoint string) int64 {
+	if l.DiskRoom == nil {
+		return -1
+	}
+	return l.DiskRoom(mountpoint)
+}
 
 // CheckDisk returns ErrDiskShare if n more bytes would exceed the share of DiskRoom of a payer in a mountpoint, or that of
 // its tenant. The zero principal stands for all that has no owner in the mountpoint, and has the share of one user. It returns
 // ErrDiskMargin as Pool.CheckMargin does, for all these pools together.
 func (l *Ledger) CheckDisk(mountpoint string, who mqtt.Principal, n int64) error {
-	if n <= 0 || !l.DiskIsShort() {
+	mountpoint = cmp.Or(who.Identity().Mountpoint, mountpoint) // see PayerOf
+	room := l.diskRoom(mountpoint)
+	if n <= 0 || room < 0 {
 		return nil
-	}
-	if own := who.Identity().Mountpoint; own != "" { // see PayerOf
-		mountpoint = own
 	}
 	tenant := l.isTenant(mountpoint)
-	room := l.DiskRoom(tenant)
-	if room < 0 {
-		return nil
-	}
 	var all, own int64
 	l.disk.mu.RLock()
 	defer l.disk.mu.RUnlock()
@@ -112,7 +115,7 @@ func (l *Ledger) CheckDisk(mountpoint string, who mqtt.Principal, n int64) error
 		return ErrDiskShare
 	}
 	if tenant {
-		return l.checkMargin(all, n)
+		return l.checkMargin(mountpoint, all, n)
 	}
 	return nil
 }

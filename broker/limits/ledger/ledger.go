@@ -65,12 +65,11 @@ type Ledger struct {
 	TotalMaxMemory func() int64
 	// Hosted returns what a tenant has in the TenantMemory of the nodes that have failed over to this machine. The same rules apply.
 	Hosted func(mountpoint string) int64
-	// DiskRoom returns the bytes that CheckDisk divides, for a tenant or for others; negative = no shares apply. The rules of
-	// IsTenant hold for it too.
-	DiskRoom func(tenant bool) int64
-	// ShortDisk is pressure.Watch.ShortDiskOfTenants: the free bytes and min_free_disk, or zeros if there is plenty of space. The rules
-	// of IsTenant hold for it too.
-	ShortDisk func() (free, minFree int64)
+	// DiskRoom returns the bytes that CheckDisk divides for a mountpoint; negative = no shares apply. The rules of IsTenant hold for it too.
+	DiskRoom func(mountpoint string) int64
+	// ShortDisk is pressure.Watch.ShortDiskFor: the bytes that are free for a mountpoint and min_free_disk, or zeros if there is plenty of
+	// space. The rules of IsTenant hold for it too.
+	ShortDisk func(mountpoint string) (free, minFree int64)
 
 	absent       atomic.Int64 // see SetAbsentNodes
 	failovers    atomic.Bool  // see ExpectFailovers

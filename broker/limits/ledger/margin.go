@@ -12,9 +12,9 @@ import (
 //
 // These are divisors of min_free_disk.
 const (
-	diskMargin    = 2
-	smallOnDisk   = 64 // what a tenant may always hold within the margin
-	transitMargin = 4  // the part of the margin that is closed to data in transit too
+	diskMargin  = 2
+	smallOnDisk = 64 // what a tenant may always hold within the margin
+	moveMargin  = 4  // the part of the margin that is closed to data that only moves, too
 )
 
 // modestOnDisk is the divisor of the space above min_free_disk that a tenant may hold within the margin, if that is more than
@@ -22,45 +22,36 @@ const (
 const modestOnDisk = 4
 
 // ErrDiskMargin is the error of Pool.CheckMargin.
-var ErrDiskMargin = errors.New("free disk space is near min_free_disk, and the rest is kept for tenants that store little: " +
-	"free some space, or remove data of this tenant (see ledger show)")
+var ErrDiskMargin = errors.New("the disk space that is left above min_free_disk is kept for tenants that store little, or reserved for those with " +
+	"max_queued_bytes: free some space, remove data of this tenant (see ledger show), or give it that limit")
 
 // CheckMargin returns ErrDiskMargin if a tenant may not store n more bytes of what this pool counts: it would hold more than
 // a little, and more than its share of the disk space above the margin. Other mountpoints are never refused.
 func (p *Pool) CheckMargin(mountpoint string, n int64) error {
-	if _, minFree := p.ledger.shortDisk(); minFree == 0 || !p.ledger.isTenant(mountpoint) {
+	if _, minFree := p.ledger.shortDisk(mountpoint); minFree == 0 || !p.ledger.isTenant(mountpoint) {
 		return nil
 	}
-	return p.ledger.checkMargin(p.UsedIn(mountpoint), n)
+	return p.ledger.checkMargin(mountpoint, p.UsedIn(mountpoint), n)
 }
 
-// CheckMarginInTransit is CheckMargin for data that is about to be deleted again, such as a message for a subscriber that
-// keeps up. Any tenant may use the upper half of the margin for that.
-func (p *Pool) CheckMarginInTransit(mountpoint string, n int64) error {
-	if free, minFree := p.ledger.shortDisk(); free-n >= minFree+minFree/transitMargin {
-		return nil
-	}
-	return p.CheckMargin(mountpoint, n)
-}
-
-// CheckMove is CheckMarginInTransit for n bytes that move to a place where the tenant has so many. Their old place stays occupied until
-// a compaction.
+// CheckMove is Pool.CheckMargin for n bytes that move to a place where the tenant has so many. They may use the upper half of the
+// margin, because their old place becomes free with the next compaction.
 func (l *Ledger) CheckMove(mountpoint string, has, n int64) error {
-	if free, minFree := l.shortDisk(); free-n >= minFree+minFree/transitMargin || !l.isTenant(mountpoint) {
+	if free, minFree := l.shortDisk(""); free-n >= minFree+minFree/moveMargin || !l.isTenant(mountpoint) {
 		return nil
 	}
-	return l.checkMargin(has, n)
+	return l.checkMargin(mountpoint, has, n)
 }
 
-// MarginIsClosed reports whether so little disk space is free that data in transit does not pass either, see Pool.CheckMarginInTransit.
+// MarginIsClosed reports whether so little disk space is free that data does not move either, see CheckMove.
 func (l *Ledger) MarginIsClosed() bool {
-	free, minFree := l.shortDisk()
-	return minFree > 0 && free < minFree+minFree/transitMargin
+	free, minFree := l.shortDisk("")
+	return minFree > 0 && free < minFree+minFree/moveMargin
 }
 
 // checkMargin is CheckMargin for a tenant that has so many bytes.
-func (l *Ledger) checkMargin(has, n int64) error {
-	free, minFree := l.shortDisk()
+func (l *Ledger) checkMargin(mountpoint string, has, n int64) error {
+	free, minFree := l.shortDisk(mountpoint)
 	little := max(minFree/smallOnDisk, (free-minFree)/modestOnDisk)
 	if n <= 0 || minFree == 0 || has+n <= little || n <= quota.Room(has, free-minFree-minFree/diskMargin) {
 		return nil
@@ -68,9 +59,9 @@ func (l *Ledger) checkMargin(has, n int64) error {
 	return ErrDiskMargin
 }
 
-func (l *Ledger) shortDisk() (free, minFree int64) {
+func (l *Ledger) shortDisk(mountpoint string) (free, minFree int64) {
 	if l.ShortDisk == nil {
 		return 0, 0
 	}
-	return l.ShortDisk()
+	return l.ShortDisk(mountpoint)
 }

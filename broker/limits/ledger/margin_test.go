@@ -19,8 +19,8 @@ func TestMargin_NodesShareADisk(t *testing.T) {
 		for range 3 {
 			p = newPool(0, -1)
 			l, who := p.ledger, user(mountpoint, 0)
-			l.DiskRoom = func(bool) int64 { return free - minFree }
-			l.ShortDisk = func() (int64, int64) { return free, minFree }
+			l.DiskRoom = func(string) int64 { return free - minFree }
+			l.ShortDisk = func(string) (int64, int64) { return free, minFree }
 			for l.CountOnDisk(p); l.CheckDisk(mountpoint, who, step) == nil; free -= step {
 				p.Charge(who, step)
 			}
@@ -37,7 +37,7 @@ func TestMargin_NodesShareADisk(t *testing.T) {
 func TestDisk_OwnerlessBytesElsewhereAreNotTheTenants(t *testing.T) {
 	p := newPool(0, -1)
 	l := p.ledger
-	l.DiskRoom = func(bool) int64 { return 1000 }
+	l.DiskRoom = func(string) int64 { return 1000 }
 	l.CountOnDiskFor("", p)
 	l.CountOnDiskElsewhere("acme", p)
 	p.Charge(mqtt.Principal{}, 1_000_000)
@@ -51,7 +51,7 @@ func TestMargin_Zones(t *testing.T) {
 	for _, x := range []struct {
 		name, mountpoint string
 		free, has        int64
-		stored, transit  error
+		stored, moved    error
 	}{
 		{"above the margin", "acme", 120_000, 50_000, nil, nil},
 		{"upper half", "acme", 90_000, 50_000, ErrDiskMargin, nil},
@@ -61,11 +61,11 @@ func TestMargin_Zones(t *testing.T) {
 		{"no tenant", "plain", 70_000, 50_000, nil, nil},
 	} {
 		p := newPool(0, -1)
-		p.ledger.ShortDisk = func() (int64, int64) { return x.free, minFree }
+		p.ledger.ShortDisk = func(string) (int64, int64) { return x.free, minFree }
 		p.Charge(user(x.mountpoint, 0), x.has)
-		stored, transit := p.CheckMargin(x.mountpoint, 100), p.CheckMarginInTransit(x.mountpoint, 100)
-		if !errors.Is(stored, x.stored) || !errors.Is(transit, x.transit) || p.CheckMargin(x.mountpoint, 0) != nil {
-			t.Errorf("%s: got %v and %v", x.name, stored, transit)
+		stored, moved := p.CheckMargin(x.mountpoint, 100), p.ledger.CheckMove(x.mountpoint, x.has, 100)
+		if !errors.Is(stored, x.stored) || !errors.Is(moved, x.moved) || p.CheckMargin(x.mountpoint, 0) != nil {
+			t.Errorf("%s: got %v and %v", x.name, stored, moved)
 		}
 	}
 }

@@ -68,14 +68,16 @@ type space struct {
 	reserve          atomic.Int64 // minimum of need, set by Reserve
 	size, free, need atomic.Int64 // bytes in all, free, and to be kept free
 	uncapped         atomic.Int64 // see DiskReserve.of; the space that tenants share grows with the disk
-	snapshot         atomic.Int64 // of SetSnapshotSize
-	hasTenants       atomic.Pointer[func() bool]
+	stores, snapshot atomic.Int64 // of SetReplicas
+	quotas           atomic.Pointer[func() Quotas]
+	forSnapshot      atomic.Int64              // bytes that all tenants must leave free, at the last sample
+	forQuotas        atomic.Int64              // bytes that those with NoQuota must leave free besides
 	storing          atomic.Int64              // total of Storing
 	stored           atomic.Int64              // total of Stored
 	counted          atomic.Int64              // stored at the last sample
 	sampled          atomic.Int64              // storing at the last sample
 	lagged           atomic.Pointer[time.Time] // the last call of NoteLag, nil if that was long ago
-	scarce           atomic.Bool               // less than need, Watch.zone and Watch.snapshotRoom were left at the last sample
+	scarce           atomic.Bool               // less than need, Watch.zone and these two were left at the last sample
 	low, full        atomic.Bool
 	requested        atomic.Bool // the next sample includes the disk
 }
@@ -164,48 +166,57 @@ func (w *Watch) sampleDisk() {
 	d.need.Store(need)
 	d.sampled.Store(looked)
 	d.counted.Store(counted)
-	left := d.left()
-	w.setScarce(left < need+w.zone()+w.snapshotRoom())
-	d.low.Store(left < need)
-	d.full.Store(left < need/2)
-	if left >= need {
+	w.classifyDisk()
+	if !d.low.Load() {
 		w.alarms.Clear(alarm.DiskLow, w.dir)
 		return
 	}
 	w.alarms.Raise(alarm.DiskLow, w.dir, fmt.Sprintf("less than %d MB (min_free_disk) free: new persistent sessions, subscriptions and messages are refused; below half of that, so are retained QoS 0 messages", need>>20))
 }
 
-// Room returns how many bytes queued messages and sessions may still take. Messages have the disk
-// above min_free_disk, sessions 90 % of memory_limit; without a store on disk messages have this
-// too. Above 90 %, a hundredth remains for users that have little. The result is -1 while that is
-// plenty: at least as much as min_free_disk, or a tenth of memory_limit. It is also -1 if the disk
-// has no room at all, since the store then refuses messages and their publishers keep them.
-func (w *Watch) Room() (queues, sessions int64) {
-	if w == nil {
-		return -1, -1
-	}
-	sessions = -1
-	if w.Level() >= High {
-		limit := w.limit.Load()
-		sessions = max(limit/100, limit/10*9-w.estimate())
-	}
-	if w.space.reserve.Load() == 0 {
-		return sessions, sessions
-	}
-	if !w.space.scarce.Load() {
-		return -1, sessions
-	}
-	return max(-1, w.space.left()-w.space.need.Load()), sessions
+// classifyDisk sets what follows from the free space.
+func (w *Watch) classifyDisk() {
+	d := &w.space
+	left, need := d.left(), d.need.Load()
+	snapshot, quotas := w.keptFromTenants()
+	d.forSnapshot.Store(snapshot)
+	d.forQuotas.Store(quotas)
+	w.setScarce(left < need+w.zone()+snapshot+quotas)
+	d.low.Store(left < need)
+	d.full.Store(left < need/2)
 }
 
-// DiskRoom is Room for spools and retained messages, and -1 without a store on disk. Below min_free_disk the store still takes
-// retained QoS 0 messages. Tenants then share a hundredth of it, so that a large one cannot prolong a short dip.
-func (w *Watch) DiskRoom(tenant bool) int64 {
-	if w == nil || !w.space.scarce.Load() || w.space.reserve.Load() == 0 || !tenant && w.ShortForTenantsOnly() {
+// SessionRoom returns how many bytes sessions may still take of 90 % of memory_limit. Above that, a hundredth remains for users that
+// have little. The result is -1 while more than a tenth of memory_limit is left. w may be nil.
+func (w *Watch) SessionRoom() int64 {
+	if w == nil || w.Level() < High {
 		return -1
 	}
-	room, _ := w.Room()
-	if room < 0 && tenant && w.LowDisk() {
+	limit := w.limit.Load()
+	return max(limit/100, limit/10*9-w.estimate())
+}
+
+// QueueRoom returns how many bytes the queued messages of a class may still take above min_free_disk, or -1 while that is plenty. It is
+// also -1 if the disk has no room at all, since the store then refuses messages and their publishers keep them. Without a store on
+// disk it is SessionRoom. w may be nil.
+func (w *Watch) QueueRoom(c Class) int64 {
+	if w == nil || w.space.reserve.Load() == 0 {
+		return w.SessionRoom()
+	}
+	if _, zone := w.ShortDiskFor(c); zone == 0 {
+		return -1
+	}
+	return max(-1, w.withoutQuotas(c, w.space.left()-w.MinDisk()))
+}
+
+// DiskRoom is QueueRoom for spools and retained messages, and -1 without a store on disk. Below min_free_disk the store still takes
+// retained QoS 0 messages. Tenants then share a hundredth of it, so that a large one cannot prolong a short dip.
+func (w *Watch) DiskRoom(c Class) int64 {
+	if _, zone := w.ShortDiskFor(c); zone == 0 {
+		return -1
+	}
+	room := w.QueueRoom(c)
+	if room < 0 && c != NoTenant && w.LowDisk() {
 		return w.MinDisk() / 100
 	}
 	return room
@@ -213,60 +224,29 @@ func (w *Watch) DiskRoom(tenant bool) int64 {
 
 // ShortDisk returns the free bytes and min_free_disk while less than zone is free above it. Otherwise, and without a store on
 // disk, both are 0. If zone is more than min_free_disk, both are higher by the difference, so that all margins are parts of zone.
-func (w *Watch) ShortDisk() (free, minFree int64) { return w.shortDisk(false) }
+// w may be nil.
+func (w *Watch) ShortDisk() (free, minFree int64) { return w.ShortDiskFor(NoTenant) }
 
-// ShortDiskOfTenants is ShortDisk for what tenants may store. The room for a snapshot does not count as free above the margin,
-// so tenants that store much stop earlier. The others keep the whole margin.
-func (w *Watch) ShortDiskOfTenants() (free, minFree int64) { return w.shortDisk(true) }
-
-func (w *Watch) shortDisk(ofTenants bool) (free, minFree int64) {
+// ShortDiskFor is ShortDisk without the space that a class must leave free. The room for a snapshot is deducted only down to the margin,
+// which remains for tenants that store little.
+func (w *Watch) ShortDiskFor(c Class) (free, minFree int64) {
 	if w == nil || !w.space.scarce.Load() || w.space.reserve.Load() == 0 {
 		return 0, 0
 	}
-	zone := w.zone()
-	free = w.space.left() - w.MinDisk() + zone
-	if ofTenants {
-		free = min(free, max(free-w.snapshotRoom(), zone+zone/2))
+	zone, room := w.zone(), w.space.left()-w.MinDisk()
+	if c != NoTenant {
+		room = w.withoutQuotas(c, deduct(room, w.space.forSnapshot.Load(), zone/2))
 	}
-	if free >= 2*zone {
+	if room >= zone {
 		return 0, 0
 	}
-	return free, zone
+	return zone + room, zone
 }
 
-// ShortForTenantsOnly reports whether space is scarce only because of the room for a snapshot. w may be nil.
-func (w *Watch) ShortForTenantsOnly() bool {
-	_, zone := w.ShortDisk()
-	return w != nil && zone == 0 && w.space.scarce.Load() && w.space.reserve.Load() > 0
-}
-
-// SetSnapshotSize records the bytes that a snapshot may still need on this machine. A replica that has fallen behind receives a snapshot of that size
-// before it deletes its old files. w may be nil.
-func (w *Watch) SetSnapshotSize(bytes int64) {
-	if w != nil {
-		w.space.snapshot.Store(bytes)
-	}
-}
-
-// SetTenants sets the function that reports whether the broker has tenants. It must not block. w may be nil.
-func (w *Watch) SetTenants(exist func() bool) {
-	if w != nil {
-		w.space.hasTenants.Store(&exist)
-	}
-}
-
-// snapshotRoom returns the bytes that tenants must leave free for a snapshot.
-func (w *Watch) snapshotRoom() int64 {
-	if exist := w.space.hasTenants.Load(); exist != nil && (*exist)() {
-		return w.space.snapshot.Load()
-	}
-	return 0
-}
-
-// SpareDisk samples the disk, and returns the bytes that can be written before space is short, as by ShortDisk. It may be negative.
+// SpareDisk samples the disk, and returns the bytes that can be written before space is short for tenants with a quota. It may be negative.
 func (w *Watch) SpareDisk() int64 {
 	w.sampleDisk()
-	return w.space.left() - w.MinDisk() - w.zone()
+	return w.space.left() - w.MinDisk() - w.zone() - w.space.forSnapshot.Load()
 }
 
 // minZone is the least zone, in multiples of the amount of Reserve. Half of the zone is the margin, which must hold the output of a
@@ -319,15 +299,14 @@ func (w *Watch) setScarce(is bool) {
 	}
 }
 
-// SetDisk sets the sample of a Watch of NewFixed. All passed bytes count as written.
+// SetDisk sets the sample of a Watch of NewFixed. All passed bytes count as written. The disk is as large as the most that was free.
 func (w *Watch) SetDisk(free, need int64) {
 	d := &w.space
 	d.free.Store(free)
 	d.need.Store(need)
 	d.counted.Store(d.storing.Load())
-	w.setScarce(free < need+w.zone()+w.snapshotRoom())
-	d.low.Store(free < need)
-	d.full.Store(free < need/2)
+	d.size.Store(max(free, d.size.Load()))
+	w.classifyDisk()
 }
 
 // FreeDisk returns the free bytes of data_dir's file system at the last sample.

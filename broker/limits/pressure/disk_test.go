@@ -1,6 +1,7 @@
 package pressure
 
 import (
+	"math"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -151,20 +152,55 @@ func TestShortDisk_Clustered(t *testing.T) {
 // TestShortDisk_Snapshot: tenants reach the margin when a snapshot would just fit above it. Nothing else is short of space then.
 func TestShortDisk_Snapshot(t *testing.T) {
 	const gb = 1 << 30
-	w, tenants := NewFixed(0, 0), false
+	w, tenants := NewFixed(0, 0), 0
 	w.Reserve(MinDiskReserve)
-	w.SetTenants(func() bool { return tenants })
-	w.SetSnapshotSize(10 * gb)
-	if w.SetDisk(5*gb, gb); w.DiskRoom(false) >= 0 {
+	w.SetQuotas(func() Quotas { return Quotas{Tenants: tenants} })
+	w.SetReplicas(3, 10*gb)
+	if w.SetDisk(5*gb, gb); w.DiskRoom(NoQuota) >= 0 {
 		t.Error("space is scarce without tenants")
 	}
-	tenants = true
+	tenants = 1
 	for free, want := range map[int64]struct{ all, tenants int64 }{
 		12 * gb: {0, 0}, 12*gb - 1: {0, 2*gb - 1}, 11*gb + gb/2: {0, gb + gb/2}, 5 * gb: {0, gb + gb/2}, gb + 1: {gb + 1, gb + 1}} {
 		w.SetDisk(free, gb)
 		all, _ := w.ShortDisk()
-		if got, _ := w.ShortDiskOfTenants(); got != want.tenants || all != want.all || (w.DiskRoom(true) >= 0) != (got > 0) || (w.DiskRoom(false) >= 0) != (all > 0) {
+		if got, _ := w.ShortDiskFor(NoQuota); got != want.tenants || all != want.all || (w.DiskRoom(NoQuota) >= 0) != (got > 0) || (w.DiskRoom(NoTenant) >= 0) != (all > 0) {
 			t.Errorf("with %d bytes free: %d, and %d for tenants; want %+v", free, all, got, want)
+		}
+	}
+}
+
+// TestShortDisk_Quotas: when tenants without a quota have reached the margin, the others can use theirs without meeting any share.
+func TestShortDisk_Quotas(t *testing.T) {
+	const gb = 1 << 30
+	for name, x := range map[string]struct {
+		stores int
+		quotas Quotas
+		kept   int64
+	}{
+		"none":          {0, Quotas{Tenants: 2}, 0},
+		"unused":        {0, Quotas{2, 10 * gb, 0}, 11 * gb},
+		"partly used":   {0, Quotas{2, 10 * gb, 4 * gb}, 7 * gb},
+		"three nodes":   {3, Quotas{2, 10 * gb, 4 * gb}, 37 * gb},
+		"overcommitted": {3, Quotas{2, math.MaxInt64, math.MaxInt64}, 50 * gb},
+	} {
+		w := NewFixed(0, 0)
+		w.Reserve(MinDiskReserve)
+		w.SetQuotas(func() Quotas { return x.quotas })
+		w.SetReplicas(x.stores, 0)
+		if w.SetDisk(101*gb, gb); w.QueueRoom(NoQuota) >= 0 {
+			t.Errorf("%s: shares apply on an empty disk", name)
+		}
+		w.SetDisk(x.kept+gb*3/2, gb)
+		if free, _ := w.ShortDiskFor(NoQuota); free != gb*3/2 || w.QueueRoom(NoQuota) != gb/2 {
+			t.Errorf("%s: %d bytes are free at the margin, with room for %d", name, free, w.QueueRoom(NoQuota))
+		}
+		if x.kept == 0 {
+			continue
+		}
+		w.SetDisk(2*gb, gb)
+		if w.QueueRoom(HasQuota) >= 0 || w.QueueRoom(NoTenant) >= 0 || w.QueueRoom(NoQuota) != gb/4 {
+			t.Errorf("%s: the rooms are %d, %d and %d", name, w.QueueRoom(NoTenant), w.QueueRoom(HasQuota), w.QueueRoom(NoQuota))
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestTenantDelaysNoOther(t *testing.T) {
 			var room atomic.Int64
 			room.Store(-1)
 			b := start(t, brokertest.Options{Plugins: []broker.Plugin{brokertest.Services(map[string]broker.Service{"sinks": sinks})},
-				Prepare: func(b *core.Broker) { b.Ledger.DiskRoom = func(bool) int64 { return room.Load() } }})
+				Prepare: func(b *core.Broker) { b.Ledger.DiskRoom = func(string) int64 { return room.Load() } }})
 			b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits()), "beta": new(tenancy.NoLimits())})
 			sent := map[string]int{}
 			for i := range 5000 {

@@ -160,8 +160,8 @@ func TestDiskMargin_ShareGroupsLoseNothing(t *testing.T) {
 					p.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)})
 				}
 				join("second")
-				b.Registry.Room = func() (queues, sessions int64) { return free - minFreeDisk, -1 }
-				b.Ledger.ShortDisk = func() (int64, int64) { return free, minFreeDisk }
+				b.Registry.QueueRoom = func(string) int64 { return free - minFreeDisk }
+				b.Ledger.ShortDisk = func(string) (int64, int64) { return free, minFreeDisk }
 				leave(b)
 				timetest.Sleep(time.Minute)
 				if _, bytes := b.Registry.Usage("acme"); bytes < (count-1)*largeItem || b.Tenants.Of("acme").Dropped.Load() > 0 {
@@ -315,7 +315,7 @@ func TestDiskMargin_Snapshot(t *testing.T) {
 			away.Subscribe(mqtt.AtLeastOnce, "a")
 			away.Close()
 			p, _ := b.Connect(clean("p"))
-			w.SetSnapshotSize(2 * minFreeDisk)
+			w.SetReplicas(3, 2*minFreeDisk)
 			for range 3 * minFreeDisk / 10_000 {
 				w.SetDisk(3*minFreeDisk, minFreeDisk)
 				p.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, 10_000)})
@@ -324,5 +324,95 @@ func TestDiskMargin_Snapshot(t *testing.T) {
 				t.Errorf("with the tenant %s, %d messages of acme are refused", tenantName, n)
 			}
 		})
+	}
+}
+
+// TestDiskMargin_NewSessionsEachTakeOneMessage: being connected with an empty queue is no way into the margin.
+func TestDiskMargin_NewSessionsEachTakeOneMessage(t *testing.T) {
+	inDiskMargin(t, "", func(t *testing.T, b *brokertest.Broker, want int) {
+		if want == 30 {
+			return
+		}
+		const size, overflowReserve = 900_000, 16 << 20
+		b.Registry.Memory = func() (sessions, limit int64) { return 0, 16 * overflowReserve }
+		p, _ := b.Connect(clean("p"))
+		for i := range 100 {
+			b.Pressure.SetDisk(freeDisk, minFreeDisk)
+			c, _ := b.Connect(persistent(fmt.Sprint(i)))
+			c.Subscribe(mqtt.AtLeastOnce, fmt.Sprint(i))
+			code := p.Publish(packet.Publish{Topic: fmt.Sprint(i), QoS: mqtt.AtLeastOnce, Payload: make([]byte, size)})
+			if i == 1 && (code != mqtt.Success || len(drain(c)) != size) {
+				t.Errorf("a subscriber that keeps up does not get a large message: %v", code)
+			}
+			c.Close()
+			synctest.Wait()
+		}
+		if _, bytes := b.Registry.Usage("acme"); bytes > smallOnDisk+overflowReserve {
+			t.Errorf("%d bytes are stored", bytes)
+		}
+	})
+}
+
+// TestDiskQuota_IsReserved: a tenant gets all of its max_queued_bytes after one without that limit has taken what it could.
+func TestDiskQuota_IsReserved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size, quota = 8 * minFreeDisk, 300 * (largeItem + 1000)
+		w := pressure.NewFixed(0, 0)
+		w.Reserve(1)
+		b := brokertest.Start(t, brokertest.Options{Network: &pipes{make(chan net.Conn), make(chan struct{})}, Pressure: w,
+			Plugins: []broker.Plugin{tenant.Plugin()}, Set: []string{"listener.tcp.default.mountpoint=acme"}})
+		says(t, b, "tenant add mountpoint=acme", "Done")
+		says(t, b, fmt.Sprint("tenant add mountpoint=beta max_queued_bytes=", quota), "Done")
+		away, _ := b.Connect(persistent("s"))
+		away.Subscribe(mqtt.AtLeastOnce, "a")
+		away.Close()
+		p, _ := b.Connect(clean("p"))
+		fill := func(free int64) (count int, left int64) {
+			for ; count < 2000; count, free = count+1, free-largeItem {
+				if w.SetDisk(free, minFreeDisk); p.Publish(packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)}).IsError() {
+					break
+				}
+			}
+			return count, free
+		}
+		n, left := fill(size)
+		if n < 300 {
+			t.Errorf("without a quota only %d messages are stored", n)
+		}
+		b.Connect(clean("s")) // the same broker and disk now stand for the other tenant
+		away, _ = b.Connect(persistent("s2"))
+		away.Subscribe(mqtt.AtLeastOnce, "a")
+		away.Close()
+		says(t, b, fmt.Sprint("tenant set mountpoint=acme queue_when_full=refuse max_queued_bytes=", quota), "Done")
+		if n, left = fill(left); n < 300 || b.Registry.SharesDisk("acme") {
+			t.Errorf("%d of 300 messages are stored, and %d bytes free", n, left)
+		}
+	})
+}
+
+func TestDoctor_DiskQuotas(t *testing.T) {
+	const gb = 1 << 30
+	p, w := tenant.Plugin(), pressure.NewFixed(0, 0)
+	w.Reserve(1)
+	w.SetDisk(21*gb, gb)
+	b := brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{p}, Pressure: w})
+	for _, step := range []struct{ command, want string }{
+		{"add mountpoint=acme", ""},
+		{"add mountpoint=beta", "the queues of acme, beta have no reserved disk space"},
+		{"set mountpoint=beta max_queued_bytes=9GB", ""},
+		{"set mountpoint=beta max_queued_bytes=10GB", "only 9216 MB of the 10240 MB for max_queued_bytes can be reserved, and acme can take the rest"},
+		{"set mountpoint=acme max_queued_bytes=9GB", ""},
+		{"set mountpoint=acme max_queued_bytes=10GB", "may queue 20480 MB together, and the disk has room for 19456 MB"},
+	} {
+		says(t, b, "tenant "+step.command, "Done")
+		got := ""
+		for _, f := range p.(broker.Examiner).Examine(t.Context(), b.Host.Config()) {
+			if f.What == "max_queued_bytes" {
+				got += f.Text
+			}
+		}
+		if !strings.Contains(got, step.want) || step.want == "" && got != "" {
+			t.Errorf("after tenant %s: %q", step.command, got)
+		}
 	}
 }

@@ -30,7 +30,7 @@ var limits = []limit{
 		func(l *tenancy.Limits) *int64 { return &l.Connections }, parseCount(0), plain, unlimited},
 	{"max_message_rate", "messages per second that its clients publish to each node; faster publishers are slowed down",
 		func(l *tenancy.Limits) *int64 { return &l.MessageRate }, parseCount(1), plain, unlimited},
-	{"max_queued_bytes", "size of its queued and in-flight messages on each node, such as 100MB; queue_when_full applies to further ones",
+	{"max_queued_bytes", "size of its queued and in-flight messages on each node, such as 100MB, which is reserved on the disk; queue_when_full applies to further ones",
 		func(l *tenancy.Limits) *int64 { return &l.QueuedBytes }, parseSize, plain, unlimited},
 	{"max_retained_bytes", "memory of its retained messages, such as 10MB; further ones are refused",
 		func(l *tenancy.Limits) *int64 { return &l.RetainedBytes }, parseSize, plain, unlimited},

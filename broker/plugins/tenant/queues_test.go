@@ -715,17 +715,3 @@ func TestWills_LowDisk(t *testing.T) {
 		}
 	})
 }
-
-func TestDoctorWantsMaxQueuedBytes(t *testing.T) {
-	p := tenant.Plugin()
-	b := brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{p}})
-	for _, step := range []struct {
-		command string
-		warns   bool
-	}{{"add mountpoint=acme", false}, {"add mountpoint=beta max_queued_bytes=1GB", true}, {"set mountpoint=acme max_queued_bytes=1GB", false}} {
-		says(t, b, "tenant "+step.command, "Done")
-		if got := fmt.Sprint(p.(broker.Examiner).Examine(t.Context(), b.Host.Config())); strings.Contains(got, "the queues of acme can fill") != step.warns {
-			t.Errorf("after tenant %s: %s", step.command, got)
-		}
-	}
-}

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -197,26 +198,39 @@ func examineMemory(host *broker.Host) (list []diagnose.Finding) {
 	return list
 }
 
-// examineDisk reports the tenants that can leave the others little disk space for their queues. host may be nil.
+// examineDisk reports the tenants that can take each other's disk space for queues. host may be nil.
 func examineDisk(host *broker.Host) []diagnose.Finding {
 	if host == nil || len(host.Tenants().All()) < 2 {
 		return nil
 	}
 	var unlimited []string
+	var sum int64
 	for mountpoint, account := range host.Tenants().All() {
-		if account.Limits().QueuedBytes == tenancy.Unlimited {
+		if n := account.Limits().QueuedBytes; n == tenancy.Unlimited {
 			unlimited = append(unlimited, mountpoint)
+		} else {
+			sum += min(n, math.MaxInt64-sum)
 		}
-	}
-	if len(unlimited) == 0 {
-		return nil
 	}
 	slices.Sort(unlimited)
 	names := strings.Join(unlimited[:min(len(unlimited), 3)], ", ")
 	if len(unlimited) > 3 {
 		names += fmt.Sprintf(" and %d more", len(unlimited)-3)
 	}
-	return []diagnose.Finding{{Check: "tenants", What: "max_queued_bytes", State: diagnose.Warning,
-		Text:   "the queues of " + names + " can fill the disk, and the publishers of other tenants are then refused below their limits",
-		Remedy: "give each tenant a max_queued_bytes, with a sum that fits on the disk"}}
+	fits, reservable := host.QuotaCapacity()
+	f := diagnose.Finding{Check: "tenants", What: "max_queued_bytes", State: diagnose.Warning, Remedy: "give each tenant a max_queued_bytes"}
+	switch {
+	case fits >= 0 && sum > fits:
+		f.Text = fmt.Sprintf("the tenants may queue %d MB together, and the disk has room for %d MB, so their amounts are not guaranteed", sum>>20, fits>>20)
+	case fits >= 0 && sum > reservable && len(unlimited) > 0:
+		f.Text = fmt.Sprintf("only %d MB of the %d MB for max_queued_bytes can be reserved, and %s can take the rest", reservable>>20, sum>>20, names)
+	case len(unlimited) > 1:
+		f.Text = "the queues of " + names + " have no reserved disk space, so one of them can get the publishers of the others refused"
+	default:
+		return nil
+	}
+	if fits >= 0 {
+		f.Remedy += fmt.Sprintf(", with a sum of at most %d MB, or use a larger disk", fits>>20)
+	}
+	return []diagnose.Finding{f}
 }

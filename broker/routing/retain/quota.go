@@ -103,7 +103,7 @@ func (s *Store) refusesLocked(sp *space, m *mqtt.Message) error {
 		return err
 	}
 	payer := ledger.PayerOf(m)
-	if s.ledger.DiskIsShort() && !payer.IsZero() {
+	if s.ledger.DiskIsShort(payer.Identity().Mountpoint) && !payer.IsZero() {
 		if err := s.ledger.CheckDisk(m.Mountpoint, payer, s.growthLocked(sp, m)); err != nil {
 			return err
 		}

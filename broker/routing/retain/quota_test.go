@@ -90,7 +90,7 @@ func TestRoom_TenantLeavesMemoryAndDisk(t *testing.T) {
 		if s.ChargeTo(l, ledger.Budget{}); resource == ledger.Memory {
 			s.Limit(func() int64 { return limit })
 		} else {
-			l.DiskRoom = func(bool) int64 { return max(0, limit-s.pool.Used()) }
+			l.DiskRoom = func(string) int64 { return max(0, limit-s.pool.Used()) }
 		}
 		publish := func(mountpoint string, topic, size int) bool {
 			_, kept := s.Publish(&mqtt.Message{Mountpoint: mountpoint, Publisher: mqtt.SessionKey{Mountpoint: mountpoint}, Topic: fmt.Sprint(topic),

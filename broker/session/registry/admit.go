@@ -80,10 +80,15 @@ func (c *Client) refuses(size int, d *mqtt.Delivery) bool {
 // that for the message, too.
 func (c *Client) fullWithReserve(size int, d mqtt.Delivery, others int) mqtt.DropReason {
 	full := c.full(size, d, false)
-	if full == mqtt.DropUserFull && c.keepsUp(size) && c.lacksDisk(size, &d) && c.reserveTakes((others+1)*size) {
+	if full == mqtt.DropUserFull && c.keepsUp() && c.lacksDisk(size, &d) && c.reserveTakes((others+1)*size) {
 		return mqtt.DropNone
 	}
 	return full
+}
+
+// lostRoom reports whether a QoS 1 or 2 message would be dropped for lack of disk space, as by LacksDisk.
+func (c *Client) lostRoom(size int, d *mqtt.Delivery) bool {
+	return d.QoS > mqtt.AtMostOnce && c.lacksDisk(size, d) && !c.reserveTakes(size)
 }
 
 func (c *Client) reserveTakes(bytes int) bool {
@@ -99,7 +104,7 @@ func (c *Client) needsBacklog(size int, d *mqtt.Delivery) bool {
 	return d.Share != nil && c.reg.Tenants.Of(c.key.Mountpoint) != nil && c.lacksMemory(size, d)
 }
 
-func (c *Client) keepsUp(size int) bool { return c.online && c.messageBytes()+int64(size) <= granule }
+func (c *Client) keepsUp() bool { return c.online && c.messageBytes() <= granule }
 
 // lacksDisk reports whether a tenant's QoS 1 or 2 message exceeds a share of the disk, and no other limit.
 func (c *Client) lacksDisk(size int, d *mqtt.Delivery) bool {
@@ -185,7 +190,7 @@ func (c *Client) chargeOverflow(size int, d mqtt.Delivery) {
 	if c.dead || c.key.Mountpoint == "" {
 		return
 	}
-	if d.Share != nil && c.overQuota(size, &d, false) == mqtt.DropTenantFull || c.keepsUp(size) && c.lacksDisk(size, &d) {
+	if d.Share != nil && c.overQuota(size, &d, false) == mqtt.DropTenantFull || c.keepsUp() && c.lacksDisk(size, &d) {
 		x := c.ensureCharges()
 		c.setCharge(c.reg.pools.overflow, &x.overflow, x.overflow+int64(size))
 	}
@@ -279,7 +284,7 @@ func (c *Client) overQuota(size int, d *mqtt.Delivery, reserve bool) mqtt.DropRe
 	more := int64(size) + x.overflow
 	switch {
 	case room < 0:
-	case c.entersDiskMargin(has, more):
+	case c.entersDiskMargin(more):
 		return mqtt.DropUserFull
 	case long:
 		if has >= room {
@@ -311,11 +316,8 @@ func (c *Client) overQuota(size int, d *mqtt.Delivery, reserve bool) mqtt.DropRe
 	return mqtt.DropNone
 }
 
-// entersDiskMargin reports whether more bytes for a session that has so many would take disk space that is kept for other tenants.
-func (c *Client) entersDiskMargin(has, more int64) bool {
-	if c.online && has <= granule {
-		return c.reg.pools.queues.CheckMarginInTransit(c.key.Mountpoint, more) != nil
-	}
+// entersDiskMargin reports whether more bytes would take disk space that is kept for other tenants.
+func (c *Client) entersDiskMargin(more int64) bool {
 	return c.reg.pools.queues.CheckMargin(c.key.Mountpoint, more) != nil
 }
 

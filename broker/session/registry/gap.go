@@ -159,11 +159,14 @@ func (c *Client) setGap(g *session.Gap, messages, bytes int) {
 }
 
 // admitLate counts one more message for the gap, or returns why it must be dropped. Called with the lock held.
-func (c *Client) admitLate(now time.Time, m *mqtt.Message, d mqtt.Delivery) mqtt.DropReason {
+func (c *Client) admitLate(now time.Time, m *mqtt.Message, d mqtt.Delivery, checked bool) mqtt.DropReason {
 	if !c.st.HasGap() { // the session is just arriving
 		return mqtt.DropNone
 	}
-	admitted, full := c.admit(now, m.Size(), &d)
+	admitted, full := checked && c.lostRoom(m.Size(), &d), mqtt.DropNone
+	if !admitted {
+		admitted, full = c.admit(now, m.Size(), &d)
+	}
 	if n, bytes := c.st.Queued(); full == mqtt.DropNone && !admitted && !c.queueLimits().Fits(n, bytes, m.Size()) {
 		full = mqtt.DropQueueFull
 	}
@@ -203,7 +206,7 @@ const migrationRoom = 16
 // find room.
 func (v Migrations) MayStore(key mqtt.SessionKey, bytes int) (err error) {
 	r := v.r
-	room, _ := r.room()
+	room := r.queueRoom(key.Mountpoint)
 	if room < 0 || bytes == 0 || r.Tenants.Of(key.Mountpoint) == nil || r.Ledger.NodesAreAbsent() {
 		return nil
 	}

@@ -17,7 +17,7 @@ func TestPostpone_WithoutMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := newTest()
 		defer r.Close()
-		r.Room = func() (queues, sessions int64) { return -1, 0 }
+		r.SessionRoom = func() int64 { return 0 }
 		var got, want []string
 		calls := 0
 		r.Redistribute = func(_ time.Time, _ *Client, postpone postponeFunc, items []mqtt.Queued, b *store.Batch) ([]mqtt.Queued, func()) {

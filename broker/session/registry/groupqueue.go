@@ -32,7 +32,7 @@ func (c *Client) StoreForGroups() {
 	if c.dead || c.st.Recorded() || c.st.GroupQueue() != nil || !c.st.HoldsForGroup() {
 		return
 	}
-	if room := c.reg.queueRoom(c.key.Mountpoint); room < 0 || c.fitsOnDisk(room) && !c.entersDiskMargin(c.messageBytes(), c.messageBytes()) {
+	if room := c.reg.queueRoom(c.key.Mountpoint); room < 0 || c.fitsOnDisk(room) && !c.entersDiskMargin(c.messageBytes()) {
 		c.openGroupQueue()
 		c.chargeMessages(c.messageBytes())
 	}

@@ -49,9 +49,9 @@ func (r *Registry) CountUsers(isolate bool) (excess map[mqtt.Principal]int64) {
 	x := &r.census
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	queues, sessions := r.room()
+	sessions := r.freeMemory()
 	wasActive := x.active
-	x.active = isolate || queues >= 0 || sessions >= 0
+	x.active = isolate || sessions >= 0 || r.queuesAreShort()
 	if !x.active && !wasActive && !x.partial {
 		return nil
 	}

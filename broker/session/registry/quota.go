@@ -285,7 +285,7 @@ func (r *Registry) mayGrow(payer mqtt.Principal, more int64, stored bool) error 
 
 // sessionRoom returns the bytes that are left for pools.sessions, -1 = unlimited.
 func (r *Registry) sessionRoom() int64 {
-	_, free := r.room()
+	free := r.freeMemory()
 	if budget, _ := r.memory(); budget > 0 {
 		if left := max(budget/reserveShare, budget-r.pools.sessions.Used()); free < 0 || left < free {
 			return left
@@ -303,24 +303,30 @@ func (r *Registry) memory() (sessions, limit int64) {
 }
 
 // memoryShort reports whether so much memory is in use that sessions have limited room.
-func (r *Registry) memoryShort() bool {
-	_, sessions := r.room()
-	return sessions >= 0
-}
+func (r *Registry) memoryShort() bool { return r.freeMemory() >= 0 }
 
-// queueRoom returns the bytes that the queued messages of a mountpoint may still take, -1 = unlimited.
-func (r *Registry) queueRoom(mountpoint string) int64 {
-	room, _ := r.room()
-	if room >= 0 && r.ShortForTenantsOnly != nil && r.ShortForTenantsOnly() && r.Tenants.Of(mountpoint) == nil {
+// freeMemory returns the result of Deps.SessionRoom.
+func (r *Registry) freeMemory() int64 {
+	if r.SessionRoom == nil {
 		return -1
 	}
-	return room
+	return r.SessionRoom()
 }
 
-// room returns the result of Deps.Room.
-func (r *Registry) room() (queues, sessions int64) {
-	if r.Room == nil {
-		return -1, -1
+// queueRoom returns the result of Deps.QueueRoom.
+func (r *Registry) queueRoom(mountpoint string) int64 {
+	if r.QueueRoom == nil {
+		return -1
 	}
-	return r.Room()
+	return r.QueueRoom(mountpoint)
+}
+
+// queuesAreShort reports whether the queues of any mountpoint have limited room.
+func (r *Registry) queuesAreShort() bool {
+	for mountpoint := range r.Tenants.All() {
+		if r.queueRoom(mountpoint) >= 0 {
+			return true
+		}
+	}
+	return r.queueRoom("") >= 0
 }

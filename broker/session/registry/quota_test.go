@@ -31,7 +31,7 @@ func offlineClients(r *Registry, user string, n int) (list []*Client) {
 func TestRoom_Queues(t *testing.T) {
 	r, _ := newTest()
 	room := int64(-1)
-	r.Room = func() (int64, int64) { return room, -1 }
+	r.QueueRoom = func(string) int64 { return room }
 	much, little := offlineClients(r, "much", 10), offlineClients(r, "little", 1)
 	m := &mqtt.Message{Payload: make([]byte, 1000), QoS: mqtt.AtLeastOnce}
 	deliver := func(c *Client) bool {
@@ -91,7 +91,7 @@ func TestRoom_QueuesLIFO(t *testing.T) {
 		for range 50 {
 			deliver()
 		}
-		r.Room = func() (int64, int64) { return int64(3 * m.Size()), -1 }
+		r.QueueRoom = func(string) int64 { return int64(3 * m.Size()) }
 		r.CountUsers(false)
 		if got := c.DropReason(m, d); got != mqtt.DropNone {
 			t.Errorf("the next message would be dropped: %v", got)
@@ -107,7 +107,7 @@ func TestRoom_QueuesLIFO(t *testing.T) {
 // ones. It can resume those it has, and others can begin some.
 func TestRoom_Sessions(t *testing.T) {
 	r, _ := newTest()
-	r.Room = func() (int64, int64) { return -1, 20 * sessionBytes }
+	r.SessionRoom = func() int64 { return 20 * sessionBytes }
 	offlineClients(r, "much", 200)
 	r.CountUsers(false)
 	reserve := func(id, user string, expiry time.Duration) error {
@@ -155,7 +155,7 @@ func TestRoom_ConcurrentLogins(t *testing.T) {
 func TestRoom_LongQueues(t *testing.T) {
 	r, _ := newTest()
 	room := int64(-1)
-	r.Room = func() (int64, int64) { return room, -1 }
+	r.QueueRoom = func(string) int64 { return room }
 	clients := offlineClients(r, "fleet", 2)
 	m, d := &mqtt.Message{QoS: mqtt.AtLeastOnce}, mqtt.Delivery{QoS: mqtt.AtLeastOnce}
 	for range 10 * shortQueue {

@@ -71,11 +71,11 @@ type Deps struct {
 	// HighMemory reports whether the messages in flight of offline clients should be kept only in
 	// the store; nil = never.
 	HighMemory func() bool
-	// Room returns how many bytes queued messages and sessions may still take, -1 = unlimited. It is called
+	// QueueRoom returns how many bytes the queued messages of a mountpoint may still take, -1 = unlimited. It is called
 	// for each stored message; nil = room is never short.
-	Room func() (queues, sessions int64)
-	// ShortForTenantsOnly, if set, reports whether the first result of Room applies only to tenants.
-	ShortForTenantsOnly func() bool
+	QueueRoom func(mountpoint string) int64
+	// SessionRoom is QueueRoom for the memory of all sessions.
+	SessionRoom func() int64
 	// Memory returns max_session_memory and memory_limit in bytes, 0 = unlimited; nil = both are unlimited.
 	Memory func() (sessions, limit int64)
 	// Pace is the method of conn.Server; nil = no pauses.

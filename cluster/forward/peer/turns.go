@@ -8,6 +8,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/cluster/internal/local"
+	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
 // turnDeliveries is the number of deliveries after which a mountpoint's batch ends, and it waits for its next turn.
@@ -74,8 +75,19 @@ func (p *Peer) routeParcels(ch *channel) {
 // is a newer link, which brings the message again. Below min_free_disk, defers applies instead.
 func (r *intake) waitsForDisk(a *arrival, matches *router.Batch) bool {
 	n := r.p.node
-	return a.number.seq != 0 && n.Registry.SharesDisk(a.m.Mountpoint) && addressOf(a.share).Kind == 0 &&
-		n.Router.ReceiverLacksDisk(a.m, a.share, matches) && !r.superseded()
+	if a.number.seq == 0 || !n.Registry.SharesDisk(a.m.Mountpoint) {
+		return false
+	}
+	drops := false
+	switch to := addressOf(a.share); to.Kind {
+	case 0:
+		drops = n.Router.ReceiverLacksDisk(a.m, a.share, matches)
+	case Passed:
+		if c := n.Registry.Get(format.ParseSession(to.Session)); c != nil {
+			_, drops = c.LacksDisk(a.m, mqtt.Delivery{QoS: a.m.QoS}, 0)
+		}
+	}
+	return drops && !r.superseded()
 }
 
 func (r *intake) superseded() bool {

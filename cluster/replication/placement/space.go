@@ -39,16 +39,17 @@ func nearlyLow(w *pressure.Watch) bool {
 	return free < minFree+minFree/4
 }
 
-// snapshotRoom returns the bytes of the largest local replica that may need a snapshot, minus those of snapshots that are arriving.
-func (m *Machine) snapshotRoom() int64 {
+// replicatedStores returns the number of local replicas that may need a snapshot, and the bytes of the largest minus those of the
+// snapshots that are arriving.
+func (m *Machine) replicatedStores() (n int, snapshot int64) {
 	var largest, arrived int64
 	for _, node := range m.nodes() {
 		if len(m.wanted(node)) > 1 {
 			size, received := m.local(node).replica.SnapshotSize()
-			largest, arrived = max(largest, size), arrived+received
+			n, largest, arrived = n+1, max(largest, size), arrived+received
 		}
 	}
-	return max(0, largest-arrived)
+	return n, max(0, largest-arrived)
 }
 
 // disks are those of all machines, as this one knows them at a moment.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -235,11 +236,18 @@ func TestMachine_SnapshotRoom(t *testing.T) {
 		}
 		w := s.all[1].space
 		w.Reserve(1)
-		w.SetTenants(func() bool { return true })
+		w.SetQuotas(func() pressure.Quotas { return pressure.Quotas{Tenants: 1} })
 		<-time.After(2 * interval)
 		w.SetDisk(2<<30, 1<<30)
-		if !w.ShortForTenantsOnly() {
-			t.Error("no room is kept")
+		if w.DiskRoom(pressure.HasQuota) < 0 || w.DiskRoom(pressure.NoTenant) >= 0 {
+			t.Error("no room is kept, or not only from tenants")
+		}
+		if fits, _ := w.QuotaCapacity(); fits != 0 {
+			t.Errorf("quotas of %d bytes fit into the margin", fits)
+		}
+		w.SetDisk(6<<30, 1<<30)
+		if fits, _ := w.QuotaCapacity(); fits != 1<<30 {
+			t.Errorf("quotas of %d bytes fit; want a quarter of 4 GB, for three replicas and a snapshot", fits)
 		}
 	})
 }

@@ -1,0 +1,76 @@
+package pressure
+
+// Class says which disk space a mountpoint must leave free, besides min_free_disk.
+type Class int
+
+// The classes, from the one with the most room to the one with the least.
+const (
+	NoTenant Class = iota // nothing
+	HasQuota              // a tenant with max_queued_bytes: the room for a snapshot
+	NoQuota               // another tenant: also what is reserved for the quotas of the former
+)
+
+// Quotas describes the max_queued_bytes of all tenants on this node.
+type Quotas struct {
+	Tenants int   // with or without a quota
+	Total   int64 // the sum of the quotas in bytes
+	Used    int64 // bytes that are queued within them
+}
+
+// SetQuotas sets the function that is asked at each sample of the disk. It must not block. w may be nil.
+func (w *Watch) SetQuotas(f func() Quotas) {
+	if w != nil {
+		w.space.quotas.Store(&f)
+	}
+}
+
+// SetReplicas records the number of stores on this machine that have replicas elsewhere, and the bytes that a snapshot may still need.
+// A replica that has fallen behind receives a snapshot before it deletes its old files. w may be nil.
+func (w *Watch) SetReplicas(stores int, snapshot int64) {
+	if w != nil {
+		w.space.stores.Store(int64(stores))
+		w.space.snapshot.Store(snapshot)
+	}
+}
+
+// QuotaCapacity returns the sum of quotas in bytes that fits on the empty disk, and the part of it that can be reserved against tenants
+// without a quota. Both are -1 without a store on disk. w may be nil.
+func (w *Watch) QuotaCapacity() (fits, reservable int64) {
+	if w == nil || w.space.reserve.Load() == 0 {
+		return -1, -1
+	}
+	usable := w.DiskSize() - w.MinDisk()
+	return max(0, usable-w.zone()) / w.copies(), max(0, usable/2-w.zone()) / w.copies()
+}
+
+// copies returns how often a quota may be on this disk. Each node grants it, and a snapshot repeats one of the replicas.
+func (w *Watch) copies() int64 { return w.space.stores.Load() + 1 }
+
+// keptFromTenants returns the values for space.forSnapshot and space.forQuotas. The latter includes the zone, so that no share
+// applies to a tenant within its quota. It is at most half of the disk, because quotas may add up to more than the whole.
+func (w *Watch) keptFromTenants() (snapshot, quotas int64) {
+	var q Quotas
+	if f := w.space.quotas.Load(); f != nil {
+		q = (*f)()
+	}
+	if q.Tenants == 0 {
+		return 0, 0
+	}
+	if q.Total > 0 {
+		half := max(0, w.DiskSize()-w.MinDisk()) / 2
+		quotas = min(min(q.Total, w.DiskSize())*w.copies()-min(q.Used, w.DiskSize())+w.zone(), half)
+	}
+	return w.space.snapshot.Load(), quotas
+}
+
+// withoutQuotas returns what a class gets of so much room above min_free_disk. The lower half of the margin remains, so that a
+// reservation never stops a tenant that stores little.
+func (w *Watch) withoutQuotas(c Class, room int64) int64 {
+	if c != NoQuota {
+		return room
+	}
+	return deduct(room, w.space.forQuotas.Load(), w.zone()/4)
+}
+
+// deduct subtracts n from room, as far as floor remains.
+func deduct(room, n, floor int64) int64 { return min(room, max(room-n, floor)) }
