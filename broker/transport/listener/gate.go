@@ -3,6 +3,7 @@ package listener
 import (
 	"errors"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -16,6 +17,7 @@ type Gate struct {
 	parent  *Gate         // see lane
 	// chains is the gate for all after the first ClientHello, such as verifying certificates. It is separate, so that a handshake that is half done does not wait behind new ones.
 	chains *Gate
+	owners sync.Map // of *Gate, see laneOf
 }
 
 // NewGate returns a gate that leaves a quarter of the processors to other work, rounded up, unless there is only one. While all of
@@ -36,12 +38,24 @@ func (g *Gate) forChains() *Gate {
 	return g.chains
 }
 
-// lane returns a gate in front of g for one listener. However many of its handshakes wait, few are ahead of those of another.
+// lane returns a new gate in front of g. However many of its handshakes wait, few are ahead of those of another.
 func (g *Gate) lane() *Gate {
 	if g == nil {
 		return nil
 	}
 	return &Gate{slots: make(chan struct{}, cap(g.slots)-g.spare), waiting: g.waiting, parent: g, chains: g.chains.lane()}
+}
+
+// laneOf returns the one lane of a mountpoint. With two, a tenant could hold the spare slots too.
+func (g *Gate) laneOf(mountpoint string) *Gate {
+	if g == nil {
+		return nil
+	}
+	lane, ok := g.owners.Load(mountpoint)
+	if !ok {
+		lane, _ = g.owners.LoadOrStore(mountpoint, g.lane())
+	}
+	return lane.(*Gate)
 }
 
 // Active returns the number of handshakes that hold a slot.
@@ -107,9 +121,5 @@ func (e *handshake) gate() *Gate {
 	if !known || l.spec.Gate == nil {
 		return l.spec.Gate
 	}
-	lane, ok := l.lanes.Load(owner)
-	if !ok {
-		lane, _ = l.lanes.LoadOrStore(owner, l.spec.Gate.parent.lane())
-	}
-	return lane.(*Gate)
+	return l.spec.Gate.parent.laneOf(owner)
 }

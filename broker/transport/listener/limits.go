@@ -36,6 +36,7 @@ type Limits struct {
 	total, perIP int        // 0 is unlimited
 	open         int
 	byIP         map[string]map[netip.Addr]int // by mountpoint, because tenants may share an address
+	listeners    map[string]int                // by mountpoint
 	firstOpened  chan struct{}
 
 	countDescriptors func() int // see CountDescriptors
@@ -46,7 +47,27 @@ type Limits struct {
 // NewLimits returns limits for all connections and for those from one IP address to one mountpoint. 0 is unlimited.
 // Unix sockets have no address and count only in the total.
 func NewLimits(total, perIP int) *Limits {
-	return &Limits{total: total, perIP: perIP, byIP: map[string]map[netip.Addr]int{}, firstOpened: make(chan struct{}, 1)}
+	return &Limits{total: total, perIP: perIP, byIP: map[string]map[netip.Addr]int{}, listeners: map[string]int{},
+		firstOpened: make(chan struct{}, 1)}
+}
+
+// addListeners adds n, which may be negative, to the listeners of a mountpoint.
+func (m *Limits) addListeners(mountpoint string, n int) {
+	if m != nil {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.listeners[mountpoint] += n
+	}
+}
+
+// listenersOf returns the number of listeners of a mountpoint, and at least 1.
+func (m *Limits) listenersOf(mountpoint string) int {
+	if m == nil {
+		return 1
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return max(1, m.listeners[mountpoint])
 }
 
 // CountDescriptors makes the number of free connections take account of descriptors that files and

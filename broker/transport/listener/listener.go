@@ -50,7 +50,7 @@ type Spec struct {
 	Limits *Limits
 	Gate   *Gate
 	Memory Memory // nil = unlimited
-	// Mountpoint selects the count of Limits for each address.
+	// Mountpoint selects the count of Limits for each address. Unless it is "", its listeners have one lane of Gate together.
 	Mountpoint string
 	// Refresh is the interval for checking the TLS files; 0 = never.
 	Refresh time.Duration
@@ -139,7 +139,6 @@ type Listener struct {
 	guard  *portguard.Guard // nil without Spec.Guard
 	live   atomic.Pointer[settings]
 	turns  timeslice.Group // of large handshakes, and see framing
-	lanes  sync.Map        // of *Gate, by portguard.Entry.Owner
 
 	handshakes sync.WaitGroup // one per member of pending
 	control    sync.Mutex     // held during Pause, Resume and Close; taken before mu
@@ -170,7 +169,11 @@ func Open(s Spec, accept func(c net.Conn, p Peer)) (*Listener, error) {
 }
 
 func open(s Spec, accept func(net.Conn, Peer), listen func(value.Address) (net.Listener, error)) (*Listener, error) {
-	s.Gate = s.Gate.lane()
+	if s.Mountpoint == "" {
+		s.Gate = s.Gate.lane()
+	} else {
+		s.Gate = s.Gate.laneOf(s.Mountpoint)
+	}
 	l := &Listener{spec: s, accept: accept, listen: listen, bound: s.Address, max: s.MaxConnections, state: Paused}
 	l.changed = sync.NewCond(&l.mu)
 	l.live.Store(newSettings(s))
@@ -187,6 +190,7 @@ func open(s Spec, accept func(net.Conn, Peer), listen func(value.Address) (net.L
 	if err := l.Resume(); err != nil {
 		return nil, err
 	}
+	s.Limits.addListeners(s.Mountpoint, 1)
 	return l, nil
 }
 
@@ -261,14 +265,14 @@ func (l *Listener) FreeForLogins() (n int, limit string) {
 	return l.freeLocked(true)
 }
 
-// tenantLoginDivisor turns the nine tenths of package quota into a third.
+// tenantLoginDivisor turns the nine tenths of package quota into a third, which the listeners of a tenant divide.
 const tenantLoginDivisor = 18
 
 // freeLocked is Free or FreeForLogins for callers that hold mu.
 func (l *Listener) freeLocked(forLogins bool) (n int, limit string) {
 	n, limit = l.spec.Limits.free(l.spec.MaxDescriptor)
 	if forLogins && l.spec.OfTenant != nil && l.spec.OfTenant() {
-		n /= tenantLoginDivisor
+		n /= tenantLoginDivisor * l.spec.Limits.listenersOf(l.spec.Mountpoint)
 	}
 	if l.max > 0 && l.max-l.active < n {
 		n, limit = l.max-l.active, "listener."+l.spec.Name+".max_connections"
@@ -301,6 +305,9 @@ func (l *Listener) Pause() {
 func (l *Listener) Close() {
 	l.control.Lock()
 	defer l.control.Unlock()
+	if l.State() != Closed {
+		l.spec.Limits.addListeners(l.spec.Mountpoint, -1)
+	}
 	l.stopListening(Closed)
 	l.mu.Lock()
 	entries := slices.Collect(maps.Keys(l.pending.network))

@@ -313,3 +313,35 @@ func TestPeer_CertBytes(t *testing.T) {
 		}
 	}
 }
+
+// TestTenant_MoreListenersGiveNoMore covers the slots for certificate checks, and the connections that are not logged in.
+func TestTenant_MoreListenersGiveNoMore(t *testing.T) {
+	gate, limits := newGate(2), NewLimits(3600, 0)
+	open := func(mountpoint string) *Listener {
+		l, _ := opened(t, "127.0.0.1:0", func(s *Spec) {
+			s.Gate, s.Limits, s.Mountpoint, s.MaxConnections, s.OfTenant = gate, limits, mountpoint, 0, func() bool { return true }
+		})
+		return l
+	}
+	first, second, other := open("acme"), open("acme"), open("beta")
+	for _, l := range []*Listener{first, second} {
+		for err := error(nil); err == nil; {
+			_, err = l.spec.Gate.forChains().acquire(0, nil)
+		}
+	}
+	if _, err := other.spec.Gate.forChains().acquire(0, nil); err != nil {
+		t.Errorf("the other tenant: %v", err)
+	}
+	free := func(l *Listener) int {
+		n, _ := l.FreeForLogins()
+		return n
+	}
+	if free(first)+free(second) != free(other) {
+		t.Errorf("two listeners have room for %d logins each, and a single one for %d", free(first), free(other))
+	}
+	second.Close()
+	second.Close()
+	if free(first) != free(other) {
+		t.Errorf("after one is closed, the other has room for %d", free(first))
+	}
+}
