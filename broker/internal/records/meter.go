@@ -63,16 +63,35 @@ func (m *Meter) growth(changes iter.Seq[shared.Change]) map[string]int64 {
 	return sums
 }
 
+// maxChange limits the bytes that a tenant writes in one transaction, in which each record counts with recordOverhead. The changes
+// of all others wait while it is stored, and in a cluster while it is transferred.
+const (
+	maxChange      = 16 << 20
+	recordOverhead = 128
+)
+
 // Check makes a transaction fail with an error that wraps one of package ledger if its writes do not fit at its commit. Those
-// that need no more memory than they free always do. Call it last in the transaction.
+// that need no more memory than they free always do. It returns an error that wraps admin.ErrUsage if they exceed 16 MB. Call it
+// last in the transaction.
 //
 // ctx is that of the request. The operator's (see admin.WithMemory) are charged but never refused, or a tenant could prevent
 // a ban by filling its share.
-func (m *Meter) Check(ctx context.Context, tx *shared.Tx) {
-	if admin.Memory(ctx) != nil {
-		growth := m.growth(tx.Changes())
-		tx.Require(func() error { return m.fits(growth) })
+func (m *Meter) Check(ctx context.Context, tx *shared.Tx) error {
+	if admin.Memory(ctx) == nil {
+		return nil
 	}
+	records, bytes := 0, 0
+	for c := range tx.Changes() {
+		records, bytes = records+1, bytes+len(c.Key)+len(c.New)+recordOverhead
+	}
+	if bytes > maxChange {
+		return fmt.Errorf("%w: nothing was changed, because this would write %d records of %d MB, and a tenant may write %d MB at once; "+
+			"import a file in parts, remove some references before you delete a role or group, or ask the operator",
+			admin.ErrUsage, records, bytes>>20, maxChange>>20)
+	}
+	growth := m.growth(tx.Changes())
+	tx.Require(func() error { return m.fits(growth) })
+	return nil
 }
 
 func (m *Meter) fits(growth map[string]int64) error {

@@ -70,8 +70,7 @@ func (r *running) add(ctx context.Context, c *admin.Call) (admin.Result, error) 
 	}
 	receipt, err := r.records.For(b.mountpoint).Update(ctx, func(tx *shared.Tx) error {
 		put(tx, b)
-		r.meter.Check(ctx, tx)
-		return nil
+		return r.meter.Check(ctx, tx)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("adding the ban: %w", err)

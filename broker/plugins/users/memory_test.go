@@ -50,6 +50,27 @@ func TestDiskMargin_RefusesOnlyALargeTenant(t *testing.T) {
 	r.do("role add role=locked mountpoint=acme") // the operator
 }
 
+// TestLargeChange_IsRefusedOnlyForATenant: deleting a role rewrites its users, and all other changes wait for that.
+func TestLargeChange_IsRefusedOnlyForATenant(t *testing.T) {
+	r := start(t, brokertest.Options{}, "role add role=r mountpoint=acme")
+	_, err := r.plugin.update(t.Context(), "acme", func(e editor) (err error) {
+		for i := 0; i < 2500 && err == nil; i++ {
+			err = e.putUser(fmt.Sprint(i), &user{Description: new(strings.Repeat("x", 7000)), Roles: refs{{Name: "r"}}})
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	hold := r.plugin.host.Load().RequestMemory().Hold(ledger.Mountpoint("acme"))
+	defer hold.Close()
+	_, err = r.plugin.update(admin.WithMemory(t.Context(), hold), "acme", func(e editor) error { return e.delete(kindRole, "r") })
+	if !errors.Is(err, admin.ErrUsage) || !strings.Contains(err.Error(), "16 MB at once") {
+		t.Errorf("the tenant's change: %v", err)
+	}
+	r.do("role delete role=r mountpoint=acme")
+}
+
 func TestLargeUser_IsRefusedButCanBeDisabled(t *testing.T) {
 	r := start(t, brokertest.Options{})
 	put := func(size int, disabled bool) error {

@@ -214,7 +214,6 @@ func (p *plugin) tryUpdate(ctx context.Context, mountpoint string, edit func(edi
 		if err := p.checkHashCost(ctx, tx); err != nil {
 			return err
 		}
-		p.meter.Load().Check(ctx, tx)
-		return nil
+		return p.meter.Load().Check(ctx, tx)
 	})
 }
