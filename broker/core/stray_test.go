@@ -31,7 +31,7 @@ func TestLateForwardedMessageNeedsPermission(t *testing.T) {
 					d.Share = &mqtt.Share{Name: "g", Filter: "secret/+"}
 				}
 				flush, _ := b.Registry.Migrations().DeliverForwarded(time.Now(), mqtt.SessionKey{ClientID: "c"}, &mqtt.Message{Topic: topic, QoS: 1},
-					d, false, &batch, func(bool) (bool, func()) { return true, nil })
+					d, &batch, func(bool) (bool, func()) { return true, nil })
 				batch.Submit(b.Store, func(error) {})
 				if flush != nil {
 					flush.Flush(time.Now())

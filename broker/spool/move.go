@@ -206,7 +206,7 @@ func (s *Set) Accepts(t Target, force bool) error {
 	q, err := s.admit(t, nil, force)
 	switch {
 	case err != nil:
-	case t == "" && s.ledger.MarginIsClosed():
+	case t == "" && s.ledger.MarginIsClosed(""):
 		err = errNoMargin
 	case t.IsForwarded() && !force:
 		err = q.(*Spool).repeatDiskRefusal()

@@ -85,9 +85,9 @@ func (m *Meter) Check(ctx context.Context, tx *shared.Tx) error {
 		records, bytes = records+1, bytes+len(c.Key)+len(c.New)+recordOverhead
 	}
 	if bytes > maxChange {
-		return fmt.Errorf("%w: nothing was changed, because this would write %d records of %d MB, and a tenant may write %d MB at once; "+
+		return fmt.Errorf("%w: nothing was changed, because this would write %d records of %d MB, and a request within a mountpoint may write %d MB at once; "+
 			"import a file in parts, remove some references before you delete a role or group, or ask the operator",
-			admin.ErrUsage, records, bytes>>20, maxChange>>20)
+			admin.ErrUsage, records, (bytes-1)>>20+1, maxChange>>20)
 	}
 	growth := m.growth(tx.Changes())
 	tx.Require(func() error { return m.fits(growth) })

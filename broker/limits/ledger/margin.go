@@ -37,16 +37,16 @@ func (p *Pool) CheckMargin(mountpoint string, n int64) error {
 // CheckMove is Pool.CheckMargin for n bytes that move to a place where the tenant has so many. They may use the upper half of the
 // margin, because their old place becomes free with the next compaction.
 func (l *Ledger) CheckMove(mountpoint string, has, n int64) error {
-	if free, minFree := l.shortDisk(""); free-n >= minFree+minFree/moveMargin || !l.isTenant(mountpoint) {
+	if free, minFree := l.shortDisk(mountpoint); free-n >= minFree+minFree/moveMargin || !l.isTenant(mountpoint) {
 		return nil
 	}
 	return l.checkMargin(mountpoint, has, n)
 }
 
-// MarginIsClosed reports whether so little disk space is free that data does not move either, see CheckMove.
-func (l *Ledger) MarginIsClosed() bool {
-	free, minFree := l.shortDisk("")
-	return minFree > 0 && free < minFree+minFree/moveMargin
+// MarginIsClosed reports whether so little disk space is free for a mountpoint that data does not move either, see CheckMove.
+func (l *Ledger) MarginIsClosed(mountpoint string) bool {
+	free, minFree := l.shortDisk(mountpoint)
+	return minFree > 0 && free <= minFree+minFree/moveMargin
 }
 
 // checkMargin is CheckMargin for a tenant that has so many bytes.

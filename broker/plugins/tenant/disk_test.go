@@ -185,11 +185,7 @@ func TestDiskMargin_DelayedMessagesWait(t *testing.T) {
 				t.Fatal(code)
 			}
 		}
-		for _, pool := range b.Ledger.Pools() {
-			if pool.Budget().Name == "queues.overflow" {
-				pool.Charge(ledger.Mountpoint("beta"), pool.Capacity())
-			}
-		}
+		exhaustOverflowReserve(b)
 		for range 200 {
 			b.Pressure.SetDisk(freeDisk, minFreeDisk)
 			timetest.Sleep(100 * time.Millisecond)
@@ -347,10 +343,43 @@ func TestDiskMargin_NewSessionsEachTakeOneMessage(t *testing.T) {
 			c.Close()
 			synctest.Wait()
 		}
-		if _, bytes := b.Registry.Usage("acme"); bytes > smallOnDisk+overflowReserve {
+		if _, bytes := b.Registry.Usage("acme"); bytes > smallOnDisk+2*overflowReserve {
 			t.Errorf("%d bytes are stored", bytes)
 		}
 	})
+}
+
+// TestDiskMargin_LiveSubscribersOutlastTheReserve: another tenant has all of the overflow reserve.
+func TestDiskMargin_LiveSubscribersOutlastTheReserve(t *testing.T) {
+	inDiskMargin(t, "", func(t *testing.T, b *brokertest.Broker, want int) {
+		away, _ := b.Connect(persistent("s"))
+		away.Subscribe(mqtt.AtLeastOnce, "a")
+		away.Close()
+		live, _ := b.Connect(persistent("s2"))
+		live.Subscribe(mqtt.AtLeastOnce, "b")
+		login := clean("p")
+		login.Will = &packet.Will{Topic: "b", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)}
+		p, _ := b.Connect(login)
+		m := packet.Publish{Topic: "a", QoS: mqtt.AtLeastOnce, Payload: make([]byte, largeItem)}
+		expectAccepted(t, b, want, func(int) bool { return p.Publish(m) == mqtt.Success })
+		exhaustOverflowReserve(b)
+		m.Topic = "b"
+		if code := p.Publish(m); code != mqtt.Success || len(drain(live)) != largeItem {
+			t.Errorf("a message does not arrive: %v", code)
+		}
+		p.Close()
+		if len(drain(live)) != largeItem {
+			t.Error("a will does not arrive")
+		}
+	})
+}
+
+func exhaustOverflowReserve(b *brokertest.Broker) {
+	for _, pool := range b.Ledger.Pools() {
+		if pool.Budget().Name == "queues.overflow" {
+			pool.Charge(ledger.Mountpoint("beta"), pool.Capacity())
+		}
+	}
 }
 
 // TestDiskQuota_IsReserved: a tenant gets all of its max_queued_bytes after one without that limit has taken what it could.
@@ -396,15 +425,21 @@ func TestDoctor_DiskQuotas(t *testing.T) {
 	w.Reserve(1)
 	w.SetDisk(21*gb, gb)
 	b := brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{p}, Pressure: w})
-	for _, step := range []struct{ command, want string }{
-		{"add mountpoint=acme", ""},
-		{"add mountpoint=beta", "the queues of acme, beta have no reserved disk space"},
-		{"set mountpoint=beta max_queued_bytes=9GB", ""},
-		{"set mountpoint=beta max_queued_bytes=10GB", "only 9216 MB of the 10240 MB for max_queued_bytes can be reserved, and acme can take the rest"},
-		{"set mountpoint=acme max_queued_bytes=9GB", ""},
-		{"set mountpoint=acme max_queued_bytes=10GB", "may queue 20480 MB together, and the disk has room for 19456 MB"},
+	for _, step := range []struct {
+		command string
+		free    int64
+		want    string
+	}{
+		{"add mountpoint=acme", 21, ""},
+		{"add mountpoint=beta", 21, "the queues of acme, beta have no reserved disk space"},
+		{"set mountpoint=beta max_queued_bytes=8GB", 10, "little disk space is left for acme, because most of it is reserved"},
+		{"set mountpoint=beta max_queued_bytes=9GB", 21, ""},
+		{"set mountpoint=beta max_queued_bytes=10GB", 21, "only 9216 MB of the 10240 MB for max_queued_bytes can be reserved, and acme can take the rest"},
+		{"set mountpoint=acme max_queued_bytes=9GB", 21, ""},
+		{"set mountpoint=acme max_queued_bytes=10GB", 21, "may queue 20480 MB together, and the disk has room for 19456 MB"},
 	} {
 		says(t, b, "tenant "+step.command, "Done")
+		w.SetDisk(step.free*gb, gb)
 		got := ""
 		for _, f := range p.(broker.Examiner).Examine(t.Context(), b.Host.Config()) {
 			if f.What == "max_queued_bytes" {

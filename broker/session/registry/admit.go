@@ -38,7 +38,15 @@ func (c *Client) LacksDisk(m *mqtt.Message, d mqtt.Delivery, others int) (lacks,
 		return false, false
 	}
 	lacks = c.lacksDisk(m.Size(), &d) || c.needsBacklog(m.Size(), &d) && !c.reg.backlogTakes(m, c.payer) && c.withinTenantQuota(m.Size())
-	return lacks, lacks && !c.reserveTakes((others+1)*m.Size())
+	return lacks, lacks && !c.reserveTakesForDisk((others+1)*m.Size())
+}
+
+// PostponesForwarded reports whether a message for Migrations.DeliverForwarded should wait at its sender for disk space. It must not
+// while the session is incomplete: the client could free nothing before the end of the migration, which follows that message.
+func (c *Client) PostponesForwarded(m *mqtt.Message) bool {
+	c.Lock()
+	defer c.Unlock()
+	return c.wouldDropForDisk(m.Size(), &mqtt.Delivery{QoS: m.QoS}) && !c.arriving() && !c.st.HasGap()
 }
 
 // SharesDisk reports whether a mountpoint is a tenant, and the store so short of space that shares apply. A share depends on what other
@@ -80,15 +88,23 @@ func (c *Client) refuses(size int, d *mqtt.Delivery) bool {
 // that for the message, too.
 func (c *Client) fullWithReserve(size int, d mqtt.Delivery, others int) mqtt.DropReason {
 	full := c.full(size, d, false)
-	if full == mqtt.DropUserFull && c.keepsUp() && c.lacksDisk(size, &d) && c.reserveTakes((others+1)*size) {
+	if full == mqtt.DropUserFull && c.keepsUp() && c.lacksDisk(size, &d) && c.reserveTakesForDisk((others+1)*size) {
 		return mqtt.DropNone
 	}
 	return full
 }
 
-// lostRoom reports whether a QoS 1 or 2 message would be dropped for lack of disk space, as by LacksDisk.
-func (c *Client) lostRoom(size int, d *mqtt.Delivery) bool {
-	return d.QoS > mqtt.AtMostOnce && c.lacksDisk(size, d) && !c.reserveTakes(size)
+// wouldDropForDisk reports whether a QoS 1 or 2 message lacksDisk, and the overflow reserve is used up.
+func (c *Client) wouldDropForDisk(size int, d *mqtt.Delivery) bool {
+	return d.QoS > mqtt.AtMostOnce && c.lacksDisk(size, d) && !c.reserveTakesForDisk(size)
+}
+
+// reserveTakesForDisk is reserveTakes for messages that lack disk space. Subscribers that keep up get more than the tenant's
+// share, which its offline sessions or other tenants may have left small.
+func (c *Client) reserveTakesForDisk(bytes int) bool {
+	overflow := c.reg.pools.overflow
+	return c.reserveTakes(bytes) || c.keepsUp() && !c.reg.Ledger.MarginIsClosed("") &&
+		overflow.UsedIn(c.key.Mountpoint)+int64(bytes) <= overflow.Capacity()+liveOverflow
 }
 
 func (c *Client) reserveTakes(bytes int) bool {
@@ -156,8 +172,13 @@ func (c *Client) admit(now time.Time, size int, d *mqtt.Delivery) (admitted bool
 		c.reg.fullQueues.add(now, c, size)
 	}
 	evicts := !refuses && c.makesRoom(size, full)
-	taken := (evicts || refuses) && c.reg.pools.overflow.ReserveWithin(c.payer, int64(size), c.storeRoom()) == nil
-	if !taken {
+	switch overflow := c.reg.pools.overflow; {
+	case !evicts && !refuses:
+		return false, full
+	case overflow.ReserveWithin(c.payer, int64(size), c.storeRoom()) == nil:
+	case c.lacksDisk(size, d) && c.reserveTakesForDisk(size):
+		overflow.Charge(c.payer, int64(size))
+	default:
 		return false, full
 	}
 	c.ensureCharges().overflow += int64(size)

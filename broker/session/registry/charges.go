@@ -34,6 +34,8 @@ const (
 	overflowShare = 16
 	maxOverflow   = 64 << 20
 	minOverflow   = 4 << 20
+	// liveOverflow is the number of bytes by which a tenant may exceed that pool, see Client.reserveTakesForDisk.
+	liveOverflow = 16 << 20
 )
 
 func (r *Registry) openPools() {

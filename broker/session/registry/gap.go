@@ -159,11 +159,11 @@ func (c *Client) setGap(g *session.Gap, messages, bytes int) {
 }
 
 // admitLate counts one more message for the gap, or returns why it must be dropped. Called with the lock held.
-func (c *Client) admitLate(now time.Time, m *mqtt.Message, d mqtt.Delivery, checked bool) mqtt.DropReason {
+func (c *Client) admitLate(now time.Time, m *mqtt.Message, d mqtt.Delivery) mqtt.DropReason {
 	if !c.st.HasGap() { // the session is just arriving
 		return mqtt.DropNone
 	}
-	admitted, full := checked && c.lostRoom(m.Size(), &d), mqtt.DropNone
+	admitted, full := c.wouldDropForDisk(m.Size(), &d), mqtt.DropNone
 	if !admitted {
 		admitted, full = c.admit(now, m.Size(), &d)
 	}

@@ -57,7 +57,7 @@ func (r *Registry) Postpone(it mqtt.Queued, payer mqtt.Principal, b *store.Batch
 
 // mayPostpone lets the messages of a tenant use the upper half of the disk's margin, because they only move.
 func (r *Registry) mayPostpone(m *mqtt.Message, payer mqtt.Principal) bool {
-	if r.SharesDisk(m.Mountpoint) && !r.Ledger.MarginIsClosed() {
+	if r.SharesDisk(m.Mountpoint) && !r.Ledger.MarginIsClosed(m.Mountpoint) {
 		return r.pools.queues.Check(ledger.Payer(m.Mountpoint, payer), int64(m.Size())) == nil
 	}
 	return r.backlogTakes(m, payer)
@@ -73,7 +73,7 @@ func (r *Registry) backlogTakes(m *mqtt.Message, payer mqtt.Principal) bool {
 // movesWait reports whether the stored messages that leave a member of a share group must stay where they are: they might have to be postponed
 // and could not, and the overflow reserve has no room for a page. Called without any lock.
 func (r *Registry) movesWait(mountpoint string, share mqtt.Share) bool {
-	if !r.Ledger.MarginIsClosed() || !r.SharesDisk(mountpoint) || r.MayPostpone == nil || !r.MayPostpone(mountpoint, share) {
+	if !r.Ledger.MarginIsClosed(mountpoint) || !r.SharesDisk(mountpoint) || r.MayPostpone == nil || !r.MayPostpone(mountpoint, share) {
 		return false
 	}
 	_, limit := r.memory()

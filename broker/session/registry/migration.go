@@ -420,10 +420,10 @@ func (v Migrations) CancelArrival(key mqtt.SessionKey, b *store.Batch) {
 // is false if there is no session.
 //
 // If counts returns a function late, the message belongs into the session's gap. late is called to store it, if the limits permit.
-// checked is router.Batch.Checked.
+// The message has been acknowledged, so it is stored even beyond a share of the disk; see Client.PostponesForwarded.
 //
 // Spec: MQTT 5.0 §3.3.4.
-func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt.Message, d mqtt.Delivery, checked bool, b *store.Batch,
+func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt.Message, d mqtt.Delivery, b *store.Batch,
 	counts func(wanted bool) (is bool, late func())) (flush *Client, found bool) {
 	var to *Client
 	var ids []uint32
@@ -455,7 +455,7 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 			c.endedChanged(c.st.NoteStray(now, &mqtt.Queued{Message: m, Delivery: d}))
 		}
 		if late != nil {
-			if why := c.admitLate(now, m, d, checked); why == mqtt.DropNone {
+			if why := c.admitLate(now, m, d); why == mqtt.DropNone {
 				late()
 			} else {
 				v.r.Metrics.DeliveriesMade.Inc(1)
@@ -471,7 +471,7 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 		to, d.Separate = c, d.Separate || len(ids) > 1
 		v.r.Metrics.DeliveriesMade.Inc(int64(len(ids)))
 		for _, d.SubscriptionID = range ids {
-			outcomes = append(outcomes, c.deliverLocked(now, m, d, checked && c.lostRoom(m.Size(), &d), b))
+			outcomes = append(outcomes, c.deliverLocked(now, m, d, c.wouldDropForDisk(m.Size(), &d), b))
 		}
 	})
 	for i, o := range outcomes {

@@ -188,7 +188,7 @@ func TestMove_DuringCleanStart(t *testing.T) {
 			t.Error("a move on this node is not refused")
 		}
 		for _, topic := range topics {
-			r.Migrations().DeliverForwarded(time.Now(), c.key, &mqtt.Message{Topic: topic, QoS: d.QoS}, d, false, &b,
+			r.Migrations().DeliverForwarded(time.Now(), c.key, &mqtt.Message{Topic: topic, QoS: d.QoS}, d, &b,
 				func(bool) (bool, func()) { return true, nil })
 		}
 		acknowledged := make(chan error, 1)

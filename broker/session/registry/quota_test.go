@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/session"
 	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -167,5 +169,28 @@ func TestRoom_LongQueues(t *testing.T) {
 		if long, short := clients[0].DropReason(m, d), clients[1].DropReason(m, d); long != mqtt.DropUserFull || short != mqtt.DropNone {
 			t.Errorf("with room for %d messages: the long queue drops for %v, the short one for %v", messages, long, short)
 		}
+	}
+}
+
+// TestForwarded_DoesNotWaitForItsOwnGap: the client cannot make room before the gap is closed, and that follows the message.
+func TestForwarded_DoesNotWaitForItsOwnGap(t *testing.T) {
+	r, _ := newTest()
+	r.Tenants = new(tenancy.Accounts)
+	r.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+	r.QueueRoom = func(string) int64 { return 0 }
+	now, key := time.Now(), mqtt.SessionKey{Mountpoint: "acme", ClientID: "c"}
+	c := r.Restore(now, &store.Session{Key: key, Expiry: store.Forever, Offline: now}, StoredQueue{}, queue.Limits{Messages: math.MaxInt})
+	m := &mqtt.Message{Mountpoint: "acme", Topic: "a", QoS: mqtt.AtLeastOnce}
+	if !c.PostponesForwarded(m) {
+		t.Error("without a gap the message does not wait")
+	}
+	c.st.SetGap(&session.Gap{After: 1, UpTo: 5, Last: 5}, 0, 0)
+	if c.PostponesForwarded(m) {
+		t.Error("with a gap the message waits")
+	}
+	c.Lock()
+	defer c.Unlock()
+	if why := c.admitLate(now, m, mqtt.Delivery{QoS: m.QoS}); why != mqtt.DropNone {
+		t.Errorf("it is dropped: %v", why)
 	}
 }

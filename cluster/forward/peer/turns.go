@@ -83,9 +83,8 @@ func (r *intake) waitsForDisk(a *arrival, matches *router.Batch) bool {
 	case 0:
 		drops = n.Router.ReceiverLacksDisk(a.m, a.share, matches)
 	case Passed:
-		if c := n.Registry.Get(format.ParseSession(to.Session)); c != nil {
-			_, drops = c.LacksDisk(a.m, mqtt.Delivery{QoS: a.m.QoS}, 0)
-		}
+		c := n.Registry.Get(format.ParseSession(to.Session))
+		drops = c != nil && c.PostponesForwarded(a.m)
 	}
 	return drops && !r.superseded()
 }

@@ -151,7 +151,6 @@ type forwardHeader struct {
 	id         uint32          // subscription identifier
 	orphaned   int64           // remainder.Orphaned, of an orphan from a node that leaves; else 0
 	from       membership.Node // the node that has sent it, if any; not part of the note
-	checked    bool            // router.Batch.Checked; not part of the note
 	rerouted   bool            // see reroute; not part of the note
 }
 
@@ -312,7 +311,7 @@ func (m *Migrator) deliverOrPass(now time.Time, client string, p forwardHeader, 
 	var to membership.Node
 	taken := false
 	how := p.delivery(d)
-	flush, found := m.node.Registry.Migrations().DeliverForwarded(now, format.ParseSession(client), msg, how, p.checked, b, func(wanted bool) (bool, func()) {
+	flush, found := m.node.Registry.Migrations().DeliverForwarded(now, format.ParseSession(client), msg, how, b, func(wanted bool) (bool, func()) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		to, taken = m.takeForwarded(client, c, wanted || due)
@@ -381,7 +380,7 @@ func (m *Migrator) Addressed(now time.Time, from membership.Node, to peer.Addres
 	b *router.Batch) error {
 	if to.Kind == peer.Passed {
 		d, p := mqtt.Delivery{QoS: msg.QoS, Retain: msg.Retain}, parseForwardHeader(to.Note)
-		p.from, p.checked = from, b.Checked
+		p.from = from
 		if p.orphaned != 0 && m.keepPassed(to.Session, p, msg, &b.Store) {
 			return nil
 		}
