@@ -227,6 +227,29 @@ func TestTenants_CrowdedOutAfterAMigration(t *testing.T) {
 	})
 }
 
+// TestTenants_MigrationLeavesReservedSpace: a backlog above the quota stays where it is charged, until its client reads it.
+func TestTenants_MigrationLeavesReservedSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _, beta := twoTenants(t)
+		beta.sub.Close()
+		accepted(beta.pub, mqtt.AtLeastOnce, 1000)
+		limits := tenancy.NoLimits()
+		limits.QueuedBytes = 15_000_000
+		x.Node(1).Tenants.Update(map[string]*tenancy.Limits{"beta": &limits})
+		x.Node(1).Registry.DiskIsReserved = func() bool { return true }
+		c, _ := x.Node(1).Connect(scenario.Persistent("beta-c"))
+		c.Close()
+		scenario.Sleep(time.Minute)
+		if _, bytes := x.Node(2).Registry.Usage("beta"); bytes < 15_000_000 {
+			t.Errorf("only %d bytes are still charged at the previous node", bytes)
+		}
+		c, _ = x.Node(1).Connect(scenario.Persistent("beta-c"))
+		if got := len(scenario.ReceiveAll(t, c)); got != 1000 {
+			t.Errorf("%d of 1000 messages arrive", got)
+		}
+	})
+}
+
 // TestTenants_BroadcastCrossesTheDiskShare: each session has room for the first message, but not all together.
 func TestTenants_BroadcastCrossesTheDiskShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

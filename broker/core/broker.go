@@ -211,6 +211,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		ShortDisk: func(mountpoint string) (free, minFree int64) { return p.Pressure.ShortDiskFor(b.diskClass(mountpoint)) }}
 	if !p.failedOver {
 		b.Tenants.AbsentNodes, b.Tenants.DiskRest, b.Tenants.ProcessorTime = b.Ledger.AbsentNodes, p.Pressure.DiskRest, p.Pressure.ProcessorTime
+		p.Pressure.SetQuotas(b.quotas)
 	}
 	clustered := func() bool { return p.failedOver || p.Shared != nil && p.Shared.Clustered() }
 	b.Ledger.MaxMemory = func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().Memory }
@@ -246,24 +247,22 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 			b.Router.Unsubscribe(c.Key().Mountpoint, sub, c)
 		},
 		Publish: b.Server.PublishWill, SuppressWills: func() bool { return b.settings.Load().Session.SuppressTakeover },
-		MightReceive: b.mightReceive,
-		OnDrop:       b.dropped,
-		HighMemory:   func() bool { return p.Pressure.Level() >= pressure.High },
-		QueueRoom:    func(mountpoint string) int64 { return p.Pressure.QueueRoom(b.diskClass(mountpoint)) },
-		SessionRoom:  p.Pressure.SessionRoom,
-		Memory:       p.Pressure.SessionMemory,
-		Pace:         b.Server.Pace,
-		Redistribute: b.redistribute,
-		Members:      b.members,
-		MayPostpone:  b.Router.MayPostpone,
-		HasConnected: b.Router.HasConnected,
-		Subscribes:   func(c *registry.Client, m *mqtt.Message) bool { return b.Router.Subscribes(c, m) },
+		MightReceive:   b.mightReceive,
+		OnDrop:         b.dropped,
+		HighMemory:     func() bool { return p.Pressure.Level() >= pressure.High },
+		QueueRoom:      func(mountpoint string) int64 { return p.Pressure.QueueRoom(b.diskClass(mountpoint)) },
+		DiskIsReserved: func() bool { return p.Pressure.DiskRoom(pressure.NoQuota) >= 0 },
+		SessionRoom:    p.Pressure.SessionRoom,
+		Memory:         p.Pressure.SessionMemory,
+		Pace:           b.Server.Pace,
+		Redistribute:   b.redistribute,
+		Members:        b.members,
+		MayPostpone:    b.Router.MayPostpone,
+		HasConnected:   b.Router.HasConnected,
+		Subscribes:     func(c *registry.Client, m *mqtt.Message) bool { return b.Router.Subscribes(c, m) },
 	})
 	b.Server.Registry, b.Router.Postpone = b.Registry, b.Registry.Postpone
 	b.Server.ChargeTo(b.Ledger)
-	if !p.failedOver {
-		p.Pressure.SetQuotas(b.quotas)
-	}
 	if p.Shared != nil && p.Shared.Clustered() {
 		b.Server.Admission = conn.NewAdmission(p.Shared.Blank)
 	}

@@ -18,15 +18,12 @@ func (b *Broker) diskClass(mountpoint string) pressure.Class {
 	return pressure.HasQuota
 }
 
-// quotas adds up the max_queued_bytes of the tenants, and what they use of it.
+// quotas adds up the max_queued_bytes of the tenants.
 func (b *Broker) quotas() pressure.Quotas {
 	all := b.Tenants.All()
 	q := pressure.Quotas{Tenants: len(all)}
-	for mountpoint, a := range all {
-		if limit := min(a.Limits().QueuedBytes, math.MaxInt64-q.Total); limit > 0 {
-			_, used := b.Registry.Usage(mountpoint)
-			q.Total, q.Used = q.Total+limit, q.Used+min(used, limit)
-		}
+	for _, a := range all {
+		q.Total += min(max(0, a.Limits().QueuedBytes), math.MaxInt64-q.Total)
 	}
 	return q
 }

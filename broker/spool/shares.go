@@ -104,7 +104,8 @@ func (s *Spool) checkDiskLocked(m *mqtt.Message) error {
 		return nil
 	}
 	left := s.stats.MaxBytes - s.stats.Bytes - s.pendingBytes
-	if s.dropOldest && max(left, -left) <= min(s.stats.MaxBytes/8, 2*checkpointBytes) {
+	if s.dropOldest && max(left, -left) <= min(s.stats.MaxBytes/8, 2*checkpointBytes) &&
+		s.set.ledger.MayReplace(ledger.PaidBy(m.Mountpoint, m.Publisher.Mountpoint)) {
 		return nil // at its limit it does not grow
 	}
 	x := diskClaim{mountpoint: m.Mountpoint, size: int64(m.Size())}

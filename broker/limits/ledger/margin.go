@@ -49,6 +49,12 @@ func (l *Ledger) MarginIsClosed(mountpoint string) bool {
 	return minFree > 0 && free <= minFree+minFree/moveMargin
 }
 
+// MayReplace reports whether a mountpoint may replace stored data by as much new data without a check of the disk. A tenant may not once
+// its margin is closed, because the old data may have been compressed or shared, and the new data need many times its space.
+func (l *Ledger) MayReplace(mountpoint string) bool {
+	return !l.MarginIsClosed(mountpoint) || !l.isTenant(mountpoint)
+}
+
 // checkMargin is CheckMargin for a tenant that has so many bytes.
 func (l *Ledger) checkMargin(mountpoint string, has, n int64) error {
 	free, minFree := l.shortDisk(mountpoint)

@@ -179,10 +179,9 @@ func TestShortDisk_Quotas(t *testing.T) {
 		kept   int64
 	}{
 		"none":          {0, Quotas{Tenants: 2}, 0},
-		"unused":        {0, Quotas{2, 10 * gb, 0}, 11 * gb},
-		"partly used":   {0, Quotas{2, 10 * gb, 4 * gb}, 7 * gb},
-		"three nodes":   {3, Quotas{2, 10 * gb, 4 * gb}, 37 * gb},
-		"overcommitted": {3, Quotas{2, math.MaxInt64, math.MaxInt64}, 50 * gb},
+		"one node":      {0, Quotas{2, 10 * gb}, 11 * gb},
+		"three nodes":   {3, Quotas{2, 10 * gb}, 41 * gb},
+		"overcommitted": {3, Quotas{2, math.MaxInt64}, 50 * gb},
 	} {
 		w := NewFixed(0, 0)
 		w.Reserve(MinDiskReserve)

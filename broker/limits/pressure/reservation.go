@@ -14,7 +14,6 @@ const (
 type Quotas struct {
 	Tenants int   // with or without a quota
 	Total   int64 // the sum of the quotas in bytes
-	Used    int64 // bytes that are queued within them
 }
 
 // SetQuotas sets the function that is asked at each sample of the disk. It must not block. w may be nil.
@@ -48,6 +47,7 @@ func (w *Watch) copies() int64 { return w.space.stores.Load() + 1 }
 
 // keptFromTenants returns the values for space.forSnapshot and space.forQuotas. The latter includes the zone, so that no share
 // applies to a tenant within its quota. It is at most half of the disk, because quotas may add up to more than the whole.
+// What is queued already is not deducted: shared or compressed, it may take almost no space.
 func (w *Watch) keptFromTenants() (snapshot, quotas int64) {
 	var q Quotas
 	if f := w.space.quotas.Load(); f != nil {
@@ -58,7 +58,7 @@ func (w *Watch) keptFromTenants() (snapshot, quotas int64) {
 	}
 	if q.Total > 0 {
 		half := max(0, w.DiskSize()-w.MinDisk()) / 2
-		quotas = min(min(q.Total, w.DiskSize())*w.copies()-min(q.Used, w.DiskSize())+w.zone(), half)
+		quotas = min(min(q.Total, w.DiskSize())*w.copies()+w.zone(), half)
 	}
 	return w.space.snapshot.Load(), quotas
 }

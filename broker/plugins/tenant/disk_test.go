@@ -1,6 +1,7 @@
 package tenant_test
 
 import (
+	"bytes"
 	"fmt"
 	"net"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/delayed"
+	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
 )
 
@@ -450,4 +452,42 @@ func TestDoctor_DiskQuotas(t *testing.T) {
 			t.Errorf("after tenant %s: %q", step.command, got)
 		}
 	}
+}
+
+// TestDiskMargin_Replacements: new data of the same size may need more space, so a large tenant cannot replace any in the lower half of the margin.
+func TestDiskMargin_Replacements(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := pressure.NewFixed(0, 0)
+		w.Reserve(1)
+		b := brokertest.Start(t, brokertest.Options{Network: &pipes{make(chan net.Conn), make(chan struct{})}, Pressure: w,
+			Plugins: []broker.Plugin{tenant.Plugin(), stream.Plugin()}, Set: []string{"listener.tcp.default.mountpoint=acme", "max_queue_bytes=2MB",
+				"stream.s.topic=stream", "stream.s.mountpoint=acme", "stream.s.max_bytes=2MB"}})
+		says(t, b, "tenant add mountpoint=acme queue_when_full=drop_oldest", "Done")
+		away, _ := b.Connect(persistent("s"))
+		away.Subscribe(mqtt.AtLeastOnce, "queue")
+		away.Close()
+		p, _ := b.Connect(clean("p"))
+		publish := func(free int64, topic string, mark byte) bool {
+			w.SetDisk(free, minFreeDisk)
+			defer timetest.Sleep(2 * time.Second)
+			return !p.Publish(packet.Publish{Topic: topic, QoS: mqtt.AtLeastOnce, Retain: strings.HasPrefix(topic, "retained"),
+				Payload: bytes.Repeat([]byte{mark}, largeItem)}).IsError()
+		}
+		for i := range 50 {
+			for _, topic := range []string{"queue", "stream", fmt.Sprint("retained", i)} {
+				publish(100<<30, topic, 'a')
+			}
+		}
+		for _, topic := range []string{"stream", "retained0"} {
+			if upper, lower := publish(freeDisk, topic, 'b'), publish(minFreeDisk*9/8, topic, 'c'); !upper || lower {
+				t.Errorf("%s: accepted in the upper half %v, and in the lower half %v", topic, upper, lower)
+			}
+		}
+		publish(freeDisk, "queue", 'b')
+		publish(minFreeDisk*9/8, "queue", 'c')
+		back, _ := b.Connect(persistent("s"))
+		if got := drain(back); !strings.HasSuffix(got, "b") {
+			t.Errorf("the queue ends with %q", got[len(got)-1:])
+		}
+	})
 }

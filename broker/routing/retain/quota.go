@@ -103,8 +103,12 @@ func (s *Store) refusesLocked(sp *space, m *mqtt.Message) error {
 		return err
 	}
 	payer := ledger.PayerOf(m)
-	if s.ledger.DiskIsShort(payer.Identity().Mountpoint) && !payer.IsZero() {
-		if err := s.ledger.CheckDisk(m.Mountpoint, payer, s.growthLocked(sp, m)); err != nil {
+	if mountpoint := payer.Identity().Mountpoint; s.ledger.DiskIsShort(mountpoint) && !payer.IsZero() {
+		growth := s.growthLocked(sp, m)
+		if !s.ledger.MayReplace(mountpoint) {
+			growth = max(growth, int64(len(m.Payload)))
+		}
+		if err := s.ledger.CheckDisk(m.Mountpoint, payer, growth); err != nil {
 			return err
 		}
 	}

@@ -348,6 +348,9 @@ func (c *Client) makesRoom(size int, full mqtt.DropReason) bool {
 	if policy == tenancy.Refuse || policy == tenancy.DropNew && !l.LIFO || !l.Fits(0, 0, size) {
 		return false
 	}
+	if c.storeRoom() >= 0 && !c.reg.Ledger.MayReplace(c.key.Mountpoint) && c.entersDiskMargin(int64(size)) {
+		return false
+	}
 	_, bytes := c.st.Queued()
 	return full == mqtt.DropQueueFull || int64(bytes)-c.ensureCharges().overflow >= int64(size)
 }

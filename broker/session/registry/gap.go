@@ -201,16 +201,33 @@ func (v Migrations) MayBringQueue(key mqtt.SessionKey) error {
 // migrationRoom divides the free disk space for MayStore. Replicas and logs multiply what is copied, and a migration can wait.
 const migrationRoom = 16
 
+// needsBacklogPage reports whether a connected client has read nearly all that has arrived of its backlog. Called with the lock held.
+func (c *Client) needsBacklogPage() bool {
+	const readAhead = 4 << 20
+	if !c.online || !c.st.HasGap() {
+		return false
+	}
+	_, missing := c.st.Missing()
+	return c.st.AtGap() || c.st.MessageBytes()-missing < readAhead
+}
+
 // MayStore returns an error if disk space is short, and the tenant of a session has no share left for bytes of its queue that come
-// from another node. Each session gets its own copy of a message that they have shared there. The sessions of absent nodes always
-// find room.
+// from another node. Each session gets its own copy of a message that they have shared there. Reserved space is not used above the
+// tenant's quota either, unless the client waits for these bytes: it could fill its quota on the other node again. The sessions of absent
+// nodes always find room.
 func (v Migrations) MayStore(key mqtt.SessionKey, bytes int) (err error) {
 	r := v.r
-	room := r.queueRoom(key.Mountpoint)
-	if room < 0 || bytes == 0 || r.Tenants.Of(key.Mountpoint) == nil || r.Ledger.NodesAreAbsent() {
+	if bytes == 0 || r.Tenants.Of(key.Mountpoint) == nil || r.Ledger.NodesAreAbsent() {
 		return nil
 	}
-	r.with(key, func(c *Client) { err = r.pools.queues.CheckWithin(c.payer, int64(bytes), room/migrationRoom) })
+	room, reserved := r.queueRoom(key.Mountpoint), r.DiskIsReserved != nil && r.DiskIsReserved()
+	r.with(key, func(c *Client) {
+		if room >= 0 {
+			err = r.pools.queues.CheckWithin(c.payer, int64(bytes), room/migrationRoom)
+		} else if reserved && !c.needsBacklogPage() {
+			err = r.pools.queues.Check(c.payer, int64(bytes))
+		}
+	})
 	if err == nil {
 		err = r.pools.queues.CheckMargin(key.Mountpoint, int64(bytes))
 	}

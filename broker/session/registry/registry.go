@@ -74,6 +74,8 @@ type Deps struct {
 	// QueueRoom returns how many bytes the queued messages of a mountpoint may still take, -1 = unlimited. It is called
 	// for each stored message; nil = room is never short.
 	QueueRoom func(mountpoint string) int64
+	// DiskIsReserved reports whether little disk space is free besides what is reserved for the quotas of tenants; nil = never.
+	DiskIsReserved func() bool
 	// SessionRoom is QueueRoom for the memory of all sessions.
 	SessionRoom func() int64
 	// Memory returns max_session_memory and memory_limit in bytes, 0 = unlimited; nil = both are unlimited.
