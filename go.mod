@@ -30,7 +30,7 @@ require (
 	github.com/gobwas/ws v1.6.1 // WebSocket: handshake, frame rules and fast unmasking, without a buffer per connection
 	github.com/golang-jwt/jwt/v5 v5.5.0 // parses and verifies tokens
 	github.com/gomodule/redigo v1.9.3 // Redis for Lua scripts
-	github.com/google/btree v1.1.3 // retained messages in the order of topic levels, so that filters skip what cannot match
+	github.com/google/btree v1.1.3 // retained messages in the order of topic levels, so that filters skip what cannot match; delayed messages by mountpoint
 	github.com/google/renameio/v2 v2.0.2 // atomic replacement of files
 	github.com/gosnmp/gosnmp v1.47.0 // codec of SNMP and user-based security model; the agent around it is our own
 	github.com/jackc/pgx/v5 v5.14.1 // PostgreSQL and CockroachDB for Lua scripts: statements with values beside them, pools

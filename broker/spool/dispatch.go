@@ -199,18 +199,20 @@ func (d *dispatcher) search(ctx context.Context) (next time.Time, changed <-chan
 	return next, changed, nil
 }
 
-// overtakeLocked gives the due entries of the indexes that have single numbers to their lanes. So few messages of one mountpoint
-// do not wait until search has read a million of another.
+// fewEntries is the size of an index up to which its entries overtake the search.
+const fewEntries = 2048
+
+// overtakeLocked gives the due entries of small indexes to their lanes. So few messages of one mountpoint do not wait until search has read a
+// million of another.
 func (d *dispatcher) overtakeLocked(ctx context.Context, now time.Time) {
 	for mountpoint, x := range d.schedule.indexes {
-		if x.shift > 0 {
+		if x.Len() > fewEntries {
 			continue
 		}
-		for number := range x.buckets {
-			if number > min(d.searched, d.schedule.unseen) && int64(number>>32) <= now.Unix() {
-				d.laneLocked(ctx, mountpoint).addLocked(span{number - 1, number})
-			}
-		}
+		x.AscendRange(min(d.searched, d.schedule.unseen)+1, uint64(now.Unix()+1)<<32, func(number uint64) bool {
+			d.laneLocked(ctx, mountpoint).addLocked(span{number - 1, number})
+			return true
+		})
 	}
 }
 

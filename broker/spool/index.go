@@ -1,24 +1,22 @@
 package spool
 
 import (
-	"maps"
 	"math"
-	"slices"
 	"strings"
+
+	"github.com/google/btree"
 )
 
-// maxBuckets bounds the memory of a mountpoint's index, and the number of reads for a search.
-const maxBuckets = 2048
+// searchSpans bounds the memory and the number of reads for a search in one mountpoint.
+const searchSpans = 1 << 16
 
-// index counts the committed entries of one mountpoint in a Schedule by ranges of their numbers, so that a search need not read those of all others.
-// The ranges are single numbers at first, and grow when there are too many.
-type index struct {
-	shift   uint
-	buckets map[uint64]int64 // by number >> shift; negative while a removed entry has yet to be counted
-}
+// index has the numbers of the committed entries of one mountpoint in a Schedule, so that a search need not read those of all others.
+// An entry needs about 16 bytes there.
+type index = btree.BTreeG[uint64]
 
-// indexLocked adds an entry to the index of its mountpoint, or with -1 removes it. The default mountpoint has none.
-func (s *Schedule) indexLocked(mountpoint string, number uint64, sign int64) {
+// toggleLocked adds an entry to the index of its mountpoint, or removes it if it is there. So the order of the two calls for an entry does not
+// matter: one may be removed before the start has counted it. The default mountpoint has no index.
+func (s *Schedule) toggleLocked(mountpoint string, number uint64) {
 	if mountpoint == "" {
 		return
 	}
@@ -27,47 +25,39 @@ func (s *Schedule) indexLocked(mountpoint string, number uint64, sign int64) {
 		if s.indexes == nil {
 			s.indexes = map[string]*index{}
 		}
-		x = &index{buckets: map[uint64]int64{}}
+		x = btree.NewOrderedG[uint64](32)
 		s.indexes[strings.Clone(mountpoint)] = x
 	}
-	x.add(number>>x.shift, sign)
-	for len(x.buckets) > maxBuckets {
-		fine := x.buckets
-		x.shift, x.buckets = x.shift+2, map[uint64]int64{}
-		for bucket, n := range fine {
-			x.add(bucket>>2, n)
-		}
-	}
-	if len(x.buckets) == 0 && s.loaded {
+	if _, was := x.Delete(number); !was {
+		x.ReplaceOrInsert(number)
+	} else if x.Len() == 0 {
 		delete(s.indexes, mountpoint)
 	}
 }
 
-func (x *index) add(bucket uint64, n int64) {
-	x.buckets[bucket] += n
-	if x.buckets[bucket] == 0 {
-		delete(x.buckets, bucket)
-	}
-}
-
-// spansOf returns ascending ranges that include all entries of a mountpoint, or with "" of all mountpoints.
+// spansOf returns ascending ranges that include all entries of a mountpoint, or with "" of all mountpoints. Up to searchSpans
+// entries, they include no others.
 func (s *Schedule) spansOf(mountpoint string) (list []span) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if mountpoint == "" || !s.loaded {
-		return []span{{s.low, math.MaxUint64}}
+	x, all, low := s.indexes[mountpoint], mountpoint == "" || !s.loaded, s.low
+	if x != nil && !all {
+		x = x.Clone()
 	}
-	x := s.indexes[mountpoint]
-	if x == nil {
+	s.mu.Unlock()
+	if all {
+		return []span{{low, math.MaxUint64}}
+	} else if x == nil {
 		return nil
 	}
-	for _, bucket := range slices.Sorted(maps.Keys(x.buckets)) {
-		next := span{max(bucket<<x.shift, 1) - 1, (bucket+1)<<x.shift - 1}
-		if n := len(list); n > 0 && list[n-1].through == next.after {
-			list[n-1].through = next.through
+	i, perSpan := 0, (x.Len()+searchSpans-1)/searchSpans
+	x.Ascend(func(number uint64) bool {
+		if n := len(list); n > 0 && (i%perSpan > 0 || list[n-1].through == number-1) {
+			list[n-1].through = number
 		} else {
-			list = append(list, span{max(next.after, s.low), next.through})
+			list = append(list, span{max(number-1, low), number})
 		}
-	}
+		i++
+		return true
+	})
 	return list
 }

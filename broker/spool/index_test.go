@@ -4,20 +4,22 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// TestSchedule_SearchInMountpoint: a search finds all entries of its mountpoint, also after a restart. With few it reads no others.
+// TestSchedule_SearchInMountpoint: a search finds all entries of its mountpoint, also after a restart. It reads no others.
 func TestSchedule_SearchInMountpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, counts := newDisk(), map[string]int{"few": 50, "many": 3 * maxBuckets, "": 10}
+		d, counts := newDisk(), map[string]int{"few": 50, "many": 3 * fewEntries, "": 10}
 		config := ScheduleConfig{Name: "delayed", Prefix: "$d/",
 			Due: func(now time.Time, _ string) (time.Time, error) { return now.Add(rand.N(time.Hour)), nil }}
 		start := func() (*Set, *Schedule) {
@@ -45,7 +47,7 @@ func TestSchedule_SearchInMountpoint(t *testing.T) {
 					}
 					return true
 				}))
-				if own != want || mountpoint == "few" && others > 0 {
+				if own != want || mountpoint != "" && others > 0 {
 					t.Errorf("%q: found %d of %d entries, and %d of others", mountpoint, own, want, others)
 				}
 			}
@@ -62,6 +64,21 @@ func TestSchedule_SearchInMountpoint(t *testing.T) {
 			t.Errorf("%d indexes are left after %d commits", len(s.indexes), d.commits)
 		}
 	})
+}
+
+func TestSchedule_SpansAreBounded(t *testing.T) {
+	s := &Schedule{loaded: true}
+	const count = 2*searchSpans + 1
+	for i := range uint64(count) {
+		s.toggleLocked("acme", 10*(i+1))
+	}
+	spans, covered := s.spansOf("acme"), uint64(0)
+	for _, x := range spans {
+		covered += x.through/10 - x.after/10
+	}
+	if len(spans) > searchSpans || covered != count {
+		t.Errorf("%d spans cover %d of %d entries", len(spans), covered, count)
+	}
 }
 
 // slowReads is a store that takes a second for each page that it reads.
@@ -110,6 +127,43 @@ func TestDispatch_FewOvertakeMany(t *testing.T) {
 		}, func(_ string, err error) { t.Error(err) })
 		if got != "012345" || s.Stats().Entries != 0 {
 			t.Errorf("released %q, and %d entries are left", got, s.Stats().Entries)
+		}
+	})
+}
+
+// slowEntries is a store that takes a millisecond for each entry that it reads.
+type slowEntries struct{ store.Store }
+
+func (s slowEntries) Queue(key mqtt.SessionKey, after uint64, f func(store.Entry) bool) ([]uint16, error) {
+	return s.Store.Queue(key, after, func(e store.Entry) bool {
+		defer timetest.Sleep(time.Millisecond)
+		return f(e)
+	})
+}
+
+// TestSchedule_ExcessAfterAStart counts against the large tenant, although the entries of the small one are counted last.
+func TestSchedule_ExcessAfterAStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisk()
+		of := func(mountpoint string) *mqtt.Message { return &mqtt.Message{Mountpoint: mountpoint, Topic: "$d/1/a"} }
+		start := func() (*Set, *Schedule) {
+			set := must(Open(slowEntries{d}, &ledger.Ledger{IsTenant: func(string) bool { return true }}, "node", func() {}))
+			config := ScheduleConfig{Name: "delayed", Prefix: "$d/", MaxBytes: 1000 * int64(of("acme").Size()),
+				Due: func(now time.Time, _ string) (time.Time, error) { return now.Add(time.Hour), nil }}
+			return set, must(set.ConfigureSchedule(config, func(*mqtt.Message) error { return nil }))
+		}
+		set, s := start()
+		var b store.Batch
+		for _, mountpoint := range slices.Concat(slices.Repeat([]string{"acme"}, 1200), slices.Repeat([]string{"beta"}, 150)) {
+			s.Record(time.Now(), packet.Single(of(mountpoint)), true, &b)
+		}
+		check(set.commit(&b))
+		set.Close()
+		set, s = start()
+		defer set.Close()
+		timetest.Sleep(time.Minute)
+		if large, small := s.Refuses(of("acme")), s.Refuses(of("beta")); large == nil || small != nil {
+			t.Errorf("the large tenant gets %v, and the small one %v", large, small)
 		}
 	})
 }

@@ -96,13 +96,14 @@ func (s *Schedule) load() error {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.countLocked(e.Message, 1)
-			s.indexLocked(e.Message.Mountpoint, e.Number, 1)
+			s.toggleLocked(e.Message.Mountpoint, e.Number)
 			return !s.set.closed.Load()
 		}); failed != nil {
 			err = failed
 		}
 		s.mu.Lock()
 		s.loaded = err == nil && !s.set.closed.Load()
+		s.pool.Reassess() // or the excess would be that of the tenant whose entries are counted last
 		s.mu.Unlock()
 		s.set.changed()
 	}) {
@@ -255,7 +256,7 @@ func (s *Schedule) committed(number uint64, m *mqtt.Message, acked bool, err err
 	}
 	s.stored, s.low, s.lowest = true, min(s.low, number-1), min(s.lowest, number-1)
 	s.unseen = min(s.unseen, number-1)
-	s.indexLocked(m.Mountpoint, number, 1) // not before the commit, or a lane could miss it and find a later one
+	s.toggleLocked(m.Mountpoint, number) // not before the commit, or a lane could miss it and find a later one
 	s.stats.Appended++
 	if number < s.waitsFor {
 		s.notifyLocked()
@@ -312,7 +313,7 @@ func (s *Schedule) removeInto(list []Entry, b *store.Batch) {
 		defer s.mu.Unlock()
 		for i := 0; err == nil && i < len(list); i++ {
 			s.countLocked(list[i].Message, -1)
-			s.indexLocked(list[i].Message.Mountpoint, list[i].Number, -1)
+			s.toggleLocked(list[i].Message.Mountpoint, list[i].Number)
 		}
 		s.set.changed()
 	})
