@@ -172,13 +172,24 @@ func (fs *feedings) recall(f *feeding) {
 	f.waiting = nil
 }
 
+// shortPosition is the length in bytes up to which a position needs no room.
+const shortPosition = 256
+
 // save stores the positions that have changed. A position is stored with its subscription, so it is submitted with the
 // lock held, before any later removal of that subscription.
-func (fs *feedings) save() {
+//
+// Without room for a longer position the stored one stays, and the next connection repeats the messages since then.
+func (fs *feedings) save(cl *registry.Client) {
 	var b store.Batch
 	for _, f := range fs.active {
-		if f.moved && f.reader != nil && fs.session.SetFeedPosition(f.sub.Filter, f.reader.Position()) {
-			fs.session.PutPosition(f.sub.Filter, &b)
+		if f.moved && f.reader != nil {
+			position := f.reader.Position()
+			saved, _ := fs.session.FeedPosition(f.sub.Filter)
+			fits := len(position) <= shortPosition || cl.MayGrow(int64(len(position)-len(saved))) == nil
+			if fits && fs.session.SetFeedPosition(f.sub.Filter, position) {
+				fs.session.PutPosition(f.sub.Filter, &b)
+				cl.Account()
+			}
 		}
 		f.moved = false
 	}
@@ -348,7 +359,7 @@ func (c *Conn) endFeeds() {
 	if l.retry != nil {
 		l.retry.Stop()
 	}
-	l.save()
+	l.save(c.client.Load())
 	c.pending.feeds = nil
 	c.releasePending()
 }
@@ -433,8 +444,7 @@ func (c *Conn) savePositions() {
 	defer c.unlock(cl)
 	if l := c.feedings(); l != nil {
 		l.saving = false
-		l.save()
-		cl.Account()
+		l.save(cl)
 	}
 }
 
@@ -583,7 +593,7 @@ func (c *Conn) closeFeed(f *feeding, r FeedReader) {
 		cl := c.lock()
 		idle := f.inflight == 0
 		if idle && f.ctx.Err() == nil {
-			c.feedings().save()
+			c.feedings().save(cl)
 		}
 		if idle {
 			f.reader = nil

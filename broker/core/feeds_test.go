@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/store"
@@ -27,8 +29,9 @@ type testFeed struct {
 	events  chan string
 	full    atomic.Bool
 	refused atomic.Int64
-	widens  atomic.Bool // the next Open makes it wide
-	wide    atomic.Bool // it needs the topic "secret" too
+	padding atomic.Int64 // spaces before a position
+	widens  atomic.Bool  // the next Open makes it wide
+	wide    atomic.Bool  // it needs the topic "secret" too
 }
 
 func (f *testFeed) Resolve(r *broker.FeedRequest) ([]string, error) {
@@ -71,7 +74,7 @@ func (r *testReader) Next(ctx context.Context, _ int) ([]broker.FeedMessage, err
 
 func (r *testReader) Done(m broker.FeedMessage, result broker.FeedResult) {
 	if result.Outcome == broker.FeedAcknowledged {
-		r.position = strconv.AppendUint(nil, m.Number, 10)
+		r.position = strconv.AppendUint(bytes.Repeat([]byte(" "), int(r.feed.padding.Load())), m.Number, 10)
 	}
 	r.feed.events <- fmt.Sprint(m.Number, " ", [...]string{"acknowledged", "refused", "skipped", "abandoned", "unsent"}[result.Outcome])
 }
@@ -211,4 +214,26 @@ func TestFeed_DefinitionChangesDuringSubscribe(t *testing.T) {
 	c.Subscribe(0, "$feed/a")
 	f.expect(t, `open ""`, "close")
 	c.Quiet()
+}
+
+func TestFeed_LongPositionNeedsRoom(t *testing.T) {
+	for room, want := range map[int64]int{-1: 1001, 0: 0} {
+		b, f := startWithFeed(t, memstore.New(), "")
+		connect := packet.Connect{ClientID: "c", HasSessionExpiry: true, SessionExpiry: 60}
+		c, _ := b.Connect(connect)
+		c.Subscribe(mqtt.AtLeastOnce, "$feed/a")
+		f.padding.Store(1000)
+		if room == 0 {
+			b.Ledger.Pool(ledger.Budget{Name: "sessions", Resource: ledger.Memory, Free: func() int64 { return room }})
+		}
+		f.offer("a", 1)
+		c.Send(&packet.Puback{PacketID: brokertest.Next[*packet.Publish](c).PacketID})
+		f.expect(t, `open ""`, "1 acknowledged")
+		c.Close()
+		f.expect(t, "close")
+		b.Connect(connect)
+		if got := len(<-f.events) - len(`open ""`); got != want {
+			t.Errorf("with room %d, the position has %d bytes", room, got)
+		}
+	}
 }
