@@ -205,7 +205,8 @@ const fewEntries = 2048
 // overtakeLocked gives the due entries of small indexes to their lanes. So few messages of one mountpoint do not wait until search has read a
 // million of another.
 func (d *dispatcher) overtakeLocked(ctx context.Context, now time.Time) {
-	for mountpoint, x := range d.schedule.indexes {
+	for mountpoint, numbers := range d.schedule.indexes {
+		x := btreeOf(numbers)
 		if x.Len() > fewEntries {
 			continue
 		}

@@ -11,8 +11,14 @@ import (
 const searchSpans = 1 << 16
 
 // index has the numbers of the committed entries of one mountpoint in a Schedule, so that a search need not read those of all others.
-// An entry needs about 16 bytes there.
-type index = btree.BTreeG[uint64]
+// An entry needs about 16 bytes there. It is a *btree.BTreeG, which importers would compile again if they could reach its type.
+type index any
+
+// btreeOf returns the tree of an index, or nil for nil.
+func btreeOf(x index) *btree.BTreeG[uint64] {
+	tree, _ := x.(*btree.BTreeG[uint64])
+	return tree
+}
 
 // toggleLocked adds an entry to the index of its mountpoint, or removes it if it is there. So the order of the two calls for an entry does not
 // matter: one may be removed before the start has counted it. The default mountpoint has no index.
@@ -20,10 +26,10 @@ func (s *Schedule) toggleLocked(mountpoint string, number uint64) {
 	if mountpoint == "" {
 		return
 	}
-	x := s.indexes[mountpoint]
+	x := btreeOf(s.indexes[mountpoint])
 	if x == nil {
 		if s.indexes == nil {
-			s.indexes = map[string]*index{}
+			s.indexes = map[string]index{}
 		}
 		x = btree.NewOrderedG[uint64](32)
 		s.indexes[strings.Clone(mountpoint)] = x
@@ -39,7 +45,7 @@ func (s *Schedule) toggleLocked(mountpoint string, number uint64) {
 // entries, they include no others.
 func (s *Schedule) spansOf(mountpoint string) (list []span) {
 	s.mu.Lock()
-	x, all, low := s.indexes[mountpoint], mountpoint == "" || !s.loaded, s.low
+	x, all, low := btreeOf(s.indexes[mountpoint]), mountpoint == "" || !s.loaded, s.low
 	if x != nil && !all {
 		x = x.Clone()
 	}

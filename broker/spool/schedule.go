@@ -58,8 +58,8 @@ type Schedule struct {
 	unseen      uint64 // like lowest, since the last search of Dispatch began
 	waitsFor    uint64 // the first entry that was not due at that search; only an earlier one must wake Dispatch
 
-	indexes map[string]*index // by mountpoint
-	loaded  bool              // they include the entries from before the start
+	indexes map[string]index // by mountpoint
+	loaded  bool             // they include the entries from before the start
 }
 
 // counterBlock is how many numbers are reserved at a time.
