@@ -194,7 +194,10 @@ func TestHostile(t *testing.T) {
 	idle := peak()
 	for _, script := range longtest.Sample(16, hostile) {
 		cmd := exec.Command(os.Args[0])
-		cmd.Env = append(os.Environ(), "SANDBOX_HOSTILE="+strconv.Itoa(slices.Index(hostile, script)))
+		// On a busy machine a concurrent collector falls behind, and the peak would measure that
+		// delay: up to six times what the script holds. A collector that stops the script does not.
+		cmd.Env = append(os.Environ(), "GODEBUG=gcstoptheworld=2",
+			"SANDBOX_HOSTILE="+strconv.Itoa(slices.Index(hostile, script)))
 		out, err := cmd.CombinedOutput()
 		m := regexp.MustCompile(`RESULT (\w+) (\d+) (\d+) (.*)`).FindSubmatch(out)
 		if err != nil || m == nil {
