@@ -22,7 +22,7 @@ func (b *Broker) alarmCause(a *alarm.Alarm) (c alarm.Cause, known bool) {
 	switch a.Name {
 	case alarm.QueueDrops, alarm.AuthFailures, alarm.StoreFailing:
 		c = b.journalCause(a)
-	case alarm.DiskLow:
+	case alarm.DiskLow, alarm.DiskShort:
 		c = b.journalCause(a)
 		c.Limit = "min_free_disk = " + wholeMB(b.Pressure.MinDisk())
 	case alarm.RetainedHigh:
@@ -108,7 +108,7 @@ func isAbout(a *alarm.Alarm, r *trace.Refusal) bool {
 			(r.Answer == mqtt.NotAuthorized.String() || r.Answer == mqtt.BadUserNameOrPassword.String())
 	case alarm.StoreFailing:
 		return !drop && strings.Contains(r.Reason, a.Text)
-	case alarm.DiskLow:
+	case alarm.DiskLow, alarm.DiskShort:
 		return !drop && strings.Contains(r.Reason, "min_free_disk")
 	case alarm.RetainedHigh:
 		return !drop && strings.Contains(r.Reason, "max_retained_memory")

@@ -23,7 +23,11 @@ func (b *Broker) quotas() pressure.Quotas {
 	all := b.Tenants.All()
 	q := pressure.Quotas{Tenants: len(all)}
 	for _, a := range all {
-		q.Total += min(max(0, a.Limits().QueuedBytes), math.MaxInt64-q.Total)
+		if n := a.Limits().QueuedBytes; n == tenancy.Unlimited {
+			q.Without++
+		} else {
+			q.Total += min(n, math.MaxInt64-q.Total)
+		}
 	}
 	return q
 }

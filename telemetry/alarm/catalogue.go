@@ -21,6 +21,11 @@ var (
 		Remedy:  "free space there, or move data_dir to a larger disk",
 		Command: "doctor"})
 
+	DiskShort = declare(Entry{Text: "disk_short", Number: 30, Severity: Warning, Subject: "folder",
+		Help:    "Tenants have no disk space left above the margin. Those that store much are refused. Clears when the space for tenants is twice the margin.",
+		Remedy:  "free space there, remove data of the largest tenants, or lower the max_queued_bytes that are reserved",
+		Command: "ledger show"})
+
 	MemoryHigh = declare(Entry{Text: "memory_high", Number: 12, Severity: Warning,
 		Help:    "The broker uses over 80 % of memory_limit. Queues of persistent sessions are moved to the disk. Clears after 30 s below 75 %.",
 		Remedy:  "find out why the clients with the largest queues are not reading, delete their sessions, or raise memory_limit",

@@ -74,6 +74,49 @@ func (l *Ledger) ForgetOnDisk(mountpoint string, p *Pool) {
 	}
 }
 
+// DiskLimits returns how many bytes the limits of the pools of CheckDisk permit some tenants together. A pool without a limit counts
+// with what it has.
+func (l *Ledger) DiskLimits(tenants []string) (sum int64) {
+	l.disk.mu.RLock()
+	mixed := slices.Clone(l.disk.mixed)
+	var own []*Pool
+	for _, mountpoint := range tenants {
+		own = append(own, l.disk.byMountpoint[mountpoint]...)
+	}
+	l.disk.mu.RUnlock()
+	for _, p := range own {
+		sum = min(plenty, sum+p.size())
+	}
+	for _, p := range mixed {
+		size, together := p.size(), int64(0)
+		for _, mountpoint := range tenants {
+			most := p.capFor(mountpoint, size)
+			if parent := p.parent(mountpoint); parent != nil {
+				most = parent.capFor(mountpoint, most)
+			}
+			together = min(size, together+most)
+		}
+		sum = min(plenty, sum+together)
+	}
+	return sum
+}
+
+// size returns the limit of a pool, or what it has if that is more or there is none.
+func (p *Pool) size() int64 {
+	if limit := p.Budget().Limit; limit != nil {
+		return min(max(limit(), p.Used()), plenty)
+	}
+	return p.Used()
+}
+
+// capFor returns n, or the limit of a tenant in this pool if that is lower.
+func (p *Pool) capFor(mountpoint string, n int64) int64 {
+	if limit := p.Budget().TenantLimit; limit != nil && limit(mountpoint) >= 0 {
+		return min(n, limit(mountpoint))
+	}
+	return n
+}
+
 // DiskIsShort reports whether CheckDisk may fail at present for what a mountpoint pays. It takes no lock.
 func (l *Ledger) DiskIsShort(mountpoint string) bool { return l.diskRoom(mountpoint) >= 0 }
 

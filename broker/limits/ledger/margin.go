@@ -23,7 +23,7 @@ const modestOnDisk = 4
 
 // ErrDiskMargin is the error of Pool.CheckMargin.
 var ErrDiskMargin = errors.New("the disk space that is left above min_free_disk is kept for tenants that store little, or reserved for those with " +
-	"max_queued_bytes: free some space, remove data of this tenant (see ledger show), or give it that limit")
+	"max_queued_bytes: free some space, or remove data of this tenant (see ledger show)")
 
 // CheckMargin returns ErrDiskMargin if a tenant may not store n more bytes of what this pool counts: it would hold more than
 // a little, and more than its share of the disk space above the margin. Other mountpoints are never refused.

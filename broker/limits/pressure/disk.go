@@ -178,12 +178,14 @@ func (w *Watch) sampleDisk() {
 func (w *Watch) classifyDisk() {
 	d := &w.space
 	left, need := d.left(), d.need.Load()
-	snapshot, quotas := w.keptFromTenants()
+	q := w.Quotas()
+	snapshot, quotas := w.keptFromTenants(q)
 	d.forSnapshot.Store(snapshot)
 	d.forQuotas.Store(quotas)
 	w.setScarce(left < need+w.zone()+snapshot+quotas)
 	d.low.Store(left < need)
 	d.full.Store(left < need/2)
+	w.reportMargin(q)
 }
 
 // SessionRoom returns how many bytes sessions may still take of 90 % of memory_limit. Above that, a hundredth remains for users that

@@ -179,9 +179,9 @@ func TestShortDisk_Quotas(t *testing.T) {
 		kept   int64
 	}{
 		"none":          {0, Quotas{Tenants: 2}, 0},
-		"one node":      {0, Quotas{2, 10 * gb}, 11 * gb},
-		"three nodes":   {3, Quotas{2, 10 * gb}, 41 * gb},
-		"overcommitted": {3, Quotas{2, math.MaxInt64}, 50 * gb},
+		"one node":      {0, Quotas{2, 1, 10 * gb}, 11 * gb},
+		"three nodes":   {3, Quotas{2, 1, 10 * gb}, 41 * gb},
+		"overcommitted": {3, Quotas{2, 1, math.MaxInt64}, 50 * gb},
 	} {
 		w := NewFixed(0, 0)
 		w.Reserve(MinDiskReserve)
@@ -216,4 +216,33 @@ func TestDiskRest_Lag(t *testing.T) {
 			t.Errorf("a second later: %v", got)
 		}
 	})
+}
+
+// TestShortDisk_Alarm: tenants can be refused on a disk that is half empty, which must not go unnoticed.
+func TestShortDisk_Alarm(t *testing.T) {
+	const gb = 1 << 30
+	w, quotas := NewFixed(0, 0), Quotas{}
+	w.alarms = new(alarm.List)
+	w.Reserve(MinDiskReserve)
+	w.SetQuotas(func() Quotas { return quotas })
+	for i, step := range []struct {
+		quotas Quotas
+		free   int64
+		raised bool
+	}{
+		{Quotas{}, 101 * gb, false},
+		{Quotas{}, gb + 1, false},
+		{Quotas{2, 2, 0}, gb * 3 / 2, true},
+		{Quotas{2, 2, 0}, 2*gb - 1, true},
+		{Quotas{2, 2, 0}, 2 * gb, false},
+		{Quotas{2, 2, 0}, 2*gb - 1, false},
+		{Quotas{2, 1, 40 * gb}, 42 * gb, true},
+		{Quotas{2, 0, 40 * gb}, 42 * gb, false},
+	} {
+		quotas = step.quotas
+		w.SetDisk(step.free, gb)
+		if raised := w.alarms.Len() > 0; raised != step.raised {
+			t.Errorf("step %d: raised = %v", i, raised)
+		}
+	}
 }

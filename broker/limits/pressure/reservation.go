@@ -1,5 +1,11 @@
 package pressure
 
+import (
+	"fmt"
+
+	"github.com/lunemq/lunemq/telemetry/alarm"
+)
+
 // Class says which disk space a mountpoint must leave free, besides min_free_disk.
 type Class int
 
@@ -13,6 +19,7 @@ const (
 // Quotas describes the max_queued_bytes of all tenants on this node.
 type Quotas struct {
 	Tenants int   // with or without a quota
+	Without int   // the tenants that have none
 	Total   int64 // the sum of the quotas in bytes
 }
 
@@ -21,6 +28,14 @@ func (w *Watch) SetQuotas(f func() Quotas) {
 	if w != nil {
 		w.space.quotas.Store(&f)
 	}
+}
+
+// Quotas returns the result of the function of SetQuotas. w may be nil.
+func (w *Watch) Quotas() Quotas {
+	if w == nil || w.space.quotas.Load() == nil {
+		return Quotas{}
+	}
+	return (*w.space.quotas.Load())()
 }
 
 // SetReplicas records the number of stores on this machine that have replicas elsewhere, and the bytes that a snapshot may still need.
@@ -48,11 +63,7 @@ func (w *Watch) copies() int64 { return w.space.stores.Load() + 1 }
 // keptFromTenants returns the values for space.forSnapshot and space.forQuotas. The latter includes the zone, so that no share
 // applies to a tenant within its quota. It is at most half of the disk, because quotas may add up to more than the whole.
 // What is queued already is not deducted: shared or compressed, it may take almost no space.
-func (w *Watch) keptFromTenants() (snapshot, quotas int64) {
-	var q Quotas
-	if f := w.space.quotas.Load(); f != nil {
-		q = (*f)()
-	}
+func (w *Watch) keptFromTenants(q Quotas) (snapshot, quotas int64) {
 	if q.Tenants == 0 {
 		return 0, 0
 	}
@@ -61,6 +72,24 @@ func (w *Watch) keptFromTenants() (snapshot, quotas int64) {
 		quotas = min(min(q.Total, w.DiskSize())*w.copies()+w.zone(), half)
 	}
 	return w.space.snapshot.Load(), quotas
+}
+
+// reportMargin raises or clears alarm.DiskShort. The margin keeps the disk above min_free_disk, so alarm.DiskLow does not come
+// however many publishers of tenants are refused.
+func (w *Watch) reportMargin(q Quotas) {
+	class, who := HasQuota, "tenants"
+	if q.Without > 0 {
+		class = NoQuota
+	}
+	if q.Without > 0 && q.Total > 0 {
+		who = fmt.Sprintf("tenants without max_queued_bytes, who must leave %d MB to the others", w.space.forQuotas.Load()>>20)
+	}
+	switch free, minFree := w.ShortDiskFor(class); {
+	case q.Tenants == 0 || minFree == 0:
+		w.alarms.Clear(alarm.DiskShort, w.dir)
+	case free <= minFree+minFree/2:
+		w.alarms.Raise(alarm.DiskShort, w.dir, "only the margin above min_free_disk is left for "+who+"; those that store much are refused")
+	}
 }
 
 // withoutQuotas returns what a class gets of so much room above min_free_disk. The lower half of the margin remains, so that a

@@ -426,7 +426,8 @@ func TestDoctor_DiskQuotas(t *testing.T) {
 	p, w := tenant.Plugin(), pressure.NewFixed(0, 0)
 	w.Reserve(1)
 	w.SetDisk(21*gb, gb)
-	b := brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{p}, Pressure: w})
+	b := brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{p, stream.Plugin()}, Pressure: w,
+		Set: []string{"stream.s.topic=stream", "stream.s.mountpoint=acme", "stream.s.max_bytes=700MB"}})
 	for _, step := range []struct {
 		command string
 		free    int64
@@ -437,7 +438,8 @@ func TestDoctor_DiskQuotas(t *testing.T) {
 		{"set mountpoint=beta max_queued_bytes=8GB", 10, "little disk space is left for acme, because most of it is reserved"},
 		{"set mountpoint=beta max_queued_bytes=9GB", 21, ""},
 		{"set mountpoint=beta max_queued_bytes=10GB", 21, "only 9216 MB of the 10240 MB for max_queued_bytes can be reserved, and acme can take the rest"},
-		{"set mountpoint=acme max_queued_bytes=9GB", 21, ""},
+		{"set mountpoint=acme max_queued_bytes=8GB", 21, ""},
+		{"set mountpoint=acme max_queued_bytes=9GB", 21, "may queue 19456 MB and store 700 MB in spools"},
 		{"set mountpoint=acme max_queued_bytes=10GB", 21, "may queue 20480 MB together, and the disk has room for 19456 MB"},
 	} {
 		says(t, b, "tenant "+step.command, "Done")

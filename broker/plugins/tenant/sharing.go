@@ -198,18 +198,18 @@ func examineMemory(host *broker.Host) (list []diagnose.Finding) {
 	return list
 }
 
-// examineDisk reports the tenants that can take each other's disk space for queues. host may be nil.
+// examineDisk reports the tenants that can take each other's disk space. host may be nil.
 func examineDisk(host *broker.Host) []diagnose.Finding {
 	if host == nil || len(host.Tenants().All()) < 2 {
 		return nil
 	}
-	var unlimited []string
+	var limited, unlimited []string
 	var sum int64
 	for mountpoint, account := range host.Tenants().All() {
 		if n := account.Limits().QueuedBytes; n == tenancy.Unlimited {
 			unlimited = append(unlimited, mountpoint)
 		} else {
-			sum += min(n, math.MaxInt64-sum)
+			limited, sum = append(limited, mountpoint), sum+min(n, math.MaxInt64-sum)
 		}
 	}
 	slices.Sort(unlimited)
@@ -218,10 +218,16 @@ func examineDisk(host *broker.Host) []diagnose.Finding {
 		names += fmt.Sprintf(" and %d more", len(unlimited)-3)
 	}
 	fits, reservable := host.QuotaCapacity()
+	besides := host.Ledger().DiskLimits(limited) // nothing is reserved against these
 	f := diagnose.Finding{Check: "tenants", What: "max_queued_bytes", State: diagnose.Warning, Remedy: "give each tenant a max_queued_bytes"}
 	switch {
 	case fits >= 0 && sum > fits:
 		f.Text = fmt.Sprintf("the tenants may queue %d MB together, and the disk has room for %d MB, so their amounts are not guaranteed", sum>>20, fits>>20)
+	case fits >= 0 && besides > fits-sum:
+		f.Text = fmt.Sprintf("the tenants may queue %d MB and store %d MB in spools, dead letters, streams and retained messages, and the disk has room for %d MB, "+
+			"so their amounts are not guaranteed", sum>>20, besides>>20, fits>>20)
+		f.Remedy = "lower max_queued_bytes, max_retained_bytes, or the max_bytes of their sinks, bridges, streams, work queues and delayed messages, or use a larger disk"
+		return []diagnose.Finding{f}
 	case fits >= 0 && sum > reservable && len(unlimited) > 0:
 		f.Text = fmt.Sprintf("only %d MB of the %d MB for max_queued_bytes can be reserved, and %s can take the rest", reservable>>20, sum>>20, names)
 	case sum > 0 && len(unlimited) > 0 && host.Ledger().DiskIsShort(unlimited[0]) && !host.Ledger().DiskIsShort(""):

@@ -238,10 +238,17 @@ func causes(x *traffic) map[alarm.Name][2]func() {
 		ban.AlarmFlapping:        {func() { x.flap("nervous") }, admin("ban", "delete", "client-id=nervous")},
 		alarm.StoreSlow:          {x.freeze, nil},
 		alarm.DiskLow:            {admin("set", "min_free_disk=100%"), admin("set", "min_free_disk=1")},
-		alarm.MemoryHigh:         {admin("set", "memory_limit=20MB"), admin("set", "memory_limit=8GB")},
-		alarm.MemorySevere:       {nothing, nil}, // by the one before
-		alarm.StoreFailing:       {x.breakStore, nil},
-		ban.AlarmNotStored:       {script(`hooks = {on_start = function() vmq_api.ban({client_id = "fox"}) end}`), nil},
+		alarm.DiskShort: {func() {
+			x.Admin(x.t, "tenant", "add", "mountpoint=short")
+			x.Admin(x.t, "set", "min_free_disk=100%")
+		}, func() {
+			x.Admin(x.t, "set", "min_free_disk=1")
+			x.Admin(x.t, "tenant", "delete", "mountpoint=short", "--release")
+		}},
+		alarm.MemoryHigh:   {admin("set", "memory_limit=20MB"), admin("set", "memory_limit=8GB")},
+		alarm.MemorySevere: {nothing, nil}, // by the one before
+		alarm.StoreFailing: {x.breakStore, nil},
+		ban.AlarmNotStored: {script(`hooks = {on_start = function() vmq_api.ban({client_id = "fox"}) end}`), nil},
 		scripting.AlarmUnsaved: {script(`kv.ensure_table({name = "t", persistent = true})
 			hooks = {on_start = function() kv.insert("t", {key = 1}) end}`), nil},
 	}
