@@ -48,9 +48,9 @@ func (r *runner) watchFirst(ctx context.Context) (_ context.Context, stop func()
 	ctx, cancel := context.WithCancelCause(ctx)
 	var probing sync.WaitGroup
 	probing.Go(func() {
-		for probe := (&bridge{spec: r.spec}); retry.Sleep(ctx, interval); {
-			if w, err := probe.dial(ctx, r.openSocket); err == nil {
-				_ = w.nc.Close()
+		for retry.Sleep(ctx, interval) {
+			if nc, err := r.spec.dial(ctx, r.spec.Remote, r.openSocket); err == nil {
+				_ = nc.Close()
 				cancel(errFirstIsBack)
 			}
 		}

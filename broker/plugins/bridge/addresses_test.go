@@ -3,7 +3,9 @@ package bridge_test
 import (
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/lunemq/lunemq/broker/admin/diagnose"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -89,5 +91,28 @@ func TestBridge_ReloadAfterPubrec(t *testing.T) {
 				t.Errorf("got %v, want %d messages", got, c.want)
 			}
 		})
+	}
+}
+
+// TestFallback_ReturnsInMountpoint: a probe of the first address, like the doctor's, is no running bridge and needs nothing of one.
+func TestFallback_ReturnsInMountpoint(t *testing.T) {
+	var back atomic.Bool
+	first := startFussy(t, mqtt.V5, func(*fussy, packet.Packet) reaction {
+		if back.Load() {
+			return accept
+		}
+		return hangUp
+	})
+	second := brokertest.Start(t, brokertest.Options{})
+	p := newPlugin(t, first.addr, "fallback_addresses="+second.Addr, "mqtt_version=5", "mountpoint=acme", "topic.1=* out 1")
+	p.timing.Probe = time.Millisecond
+	startWith(t, brokertest.Options{}, p)
+	p.wait("to the fallback", func(r bridge.Row) bool { return isUp(r) && r.Remote == second.Addr })
+	back.Store(true)
+	p.wait("back", func(r bridge.Row) bool { return isUp(r) && r.Remote == first.addr })
+	for _, f := range bridge.Examine(t.Context(), good(t, p.set)) {
+		if f.State != diagnose.Good {
+			t.Errorf("got %+v", f)
+		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/transport/socket"
 	"github.com/lunemq/lunemq/conf/tlsconfig"
+	"github.com/lunemq/lunemq/conf/value"
 )
 
 // neverExpires is the session expiry interval of sessions that never expire.
@@ -86,7 +87,7 @@ func (b *bridge) window(ack *packet.Connack) int {
 // this connection.
 func (r *runner) connectRemote(ctx context.Context) (w *wire, ack *packet.Connack, private bool, err error) {
 	for _, as := range r.bridgeFlags() {
-		if w, err = r.dial(ctx, r.openSocket); err != nil {
+		if w, err = r.dialRemote(ctx); err != nil {
 			return nil, nil, false, err
 		}
 		p := r.connectPacket()
@@ -149,11 +150,30 @@ func (r *runner) openSocket(ctx context.Context, network, address string) (net.C
 	return slice.Conn(nc), nil
 }
 
-// dial opens the network connection to the remote broker.
-func (b *bridge) dial(ctx context.Context, open func(ctx context.Context, network, address string) (net.Conn, error)) (*wire, error) {
+// dialRemote opens the bridge's connection to its present address.
+func (r *runner) dialRemote(ctx context.Context) (*wire, error) {
+	nc, err := r.spec.dial(ctx, r.address(), func(ctx context.Context, network, address string) (net.Conn, error) {
+		nc, err := r.openSocket(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		if a, ok := nc.LocalAddr().(*net.TCPAddr); ok {
+			r.localAddr.Store(new(netip.AddrPortFrom(a.AddrPort().Addr().Unmap(), uint16(a.Port))))
+		}
+		return nc, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	w := r.newWire(nc, mqtt.Version(r.spec.Version))
+	w.maxPacket = maxHeader // until there is a place for messages
+	return w, nil
+}
+
+// dial opens a network connection to an address of the remote broker, with TLS and WebSocket if they are configured.
+func (s *Spec) dial(ctx context.Context, to value.Address, open func(ctx context.Context, network, address string) (net.Conn, error)) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	s, to := &b.spec, b.address()
 	network := to.Network()
 	if n := map[string]string{"inet": "tcp4", "inet6": "tcp6"}[s.INet]; n != "" && network == "tcp" {
 		network = n
@@ -161,10 +181,6 @@ func (b *bridge) dial(ctx context.Context, open func(ctx context.Context, networ
 	nc, err := open(ctx, network, to.HostPort())
 	if err != nil {
 		return nil, fmt.Errorf("bridge: %w", err)
-	}
-	if a, ok := nc.LocalAddr().(*net.TCPAddr); ok {
-		from := netip.AddrPortFrom(a.AddrPort().Addr().Unmap(), uint16(a.Port))
-		b.localAddr.Store(&from)
 	}
 	if s.TLS != nil {
 		cfg, err := s.TLS.config(to.Host)
@@ -184,9 +200,7 @@ func (b *bridge) dial(ctx context.Context, open func(ctx context.Context, networ
 		}
 		nc = framed
 	}
-	w := b.newWire(nc, mqtt.Version(s.Version))
-	w.maxPacket = maxHeader // until there is a place for messages
-	return w, nil
+	return nc, nil
 }
 
 // newWire returns a wire for one of the bridge's connections.

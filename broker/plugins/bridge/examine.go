@@ -33,7 +33,7 @@ func Examine(ctx context.Context, cfg *Config) []diagnose.Finding {
 			key := "bridge." + s.Kind + "." + s.Name
 			f := diagnose.Finding{Check: "bridges", What: s.Name, State: diagnose.Good}
 			began := time.Now()
-			w, err := (&bridge{spec: s}).dial(ctx, new(net.Dialer).DialContext)
+			nc, err := s.dial(ctx, s.Remote, new(net.Dialer).DialContext)
 			if errors.Is(err, context.DeadlineExceeded) {
 				err = fmt.Errorf("no answer from %s: the port has no TLS, a firewall drops packets, or the remote broker hangs", s.Remote)
 			}
@@ -41,7 +41,7 @@ func Examine(ctx context.Context, cfg *Config) []diagnose.Finding {
 				f.State, f.Text, f.Remedy = diagnose.Bad, err.Error(), "start the broker at "+s.Remote.String()+", or correct "+key+"; messages for it are queued"
 			} else {
 				f.Text = s.Remote.String() + " responded in " + time.Since(began).Round(10*time.Microsecond).String()
-				_ = w.nc.Close()
+				_ = nc.Close()
 			}
 			out[i] = f
 		})
