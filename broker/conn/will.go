@@ -1,7 +1,6 @@
 package conn
 
 import (
-	"context"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
@@ -43,7 +42,8 @@ const (
 	goroutineBytes   = 4 << 10
 )
 
-// queueWill makes such a will the WaitingWill of its client. After start, it calls publish in the tenant's turn. info may be nil.
+// queueWill makes such a will the WaitingWill of its client. After start, it calls publish in the tenant's turn, unless the registry is
+// abandoned first: the will is then left to the next broker on the store. info may be nil.
 func (s *Server) queueWill(key mqtt.SessionKey, info *hook.Client, m *mqtt.Message, publish func(committed func(error))) (start func()) {
 	a, size, done := s.Tenants.Of(m.Mountpoint), int64(m.Size()+waitingWillBytes), make(chan struct{})
 	if info != nil {
@@ -64,10 +64,16 @@ func (s *Server) queueWill(key mqtt.SessionKey, info *hook.Client, m *mqtt.Messa
 		s.tasks.Add()
 		task := func() {
 			defer s.tasks.Done()
+			ctx := s.Registry.Abandoned()
 			if earlier != nil {
-				<-earlier.(chan struct{})
+				select {
+				case <-earlier.(chan struct{}):
+				case <-ctx.Done():
+				}
 			}
-			_ = whenCommitted(context.Background(), a, func() { publish(committed) }) // only the context could fail
+			if ctx.Err() == nil {
+				_ = whenCommitted(ctx, a, func() { publish(committed) }) // only the context could fail
+			}
 			if a != nil {
 				a.WaitingWills.Add(-size)
 			}

@@ -207,8 +207,9 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.Failovers.host = b
 	b.Tenants = p.tenants
 	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil },
-		DiskRoom:  func(mountpoint string) int64 { return p.Pressure.DiskRoom(b.diskClass(mountpoint)) },
-		ShortDisk: func(mountpoint string) (free, minFree int64) { return p.Pressure.ShortDiskFor(b.diskClass(mountpoint)) }}
+		DiskRoom:    func(mountpoint string) int64 { return p.Pressure.DiskRoom(b.diskClass(mountpoint)) },
+		ShortDisk:   func(mountpoint string) (free, minFree int64) { return p.Pressure.ShortDiskFor(b.diskClass(mountpoint)) },
+		Replaceable: p.Pressure.Replaceable}
 	if !p.failedOver {
 		b.Tenants.AbsentNodes, b.Tenants.DiskRest, b.Tenants.ProcessorTime = b.Ledger.AbsentNodes, p.Pressure.DiskRest, p.Pressure.ProcessorTime
 		p.Pressure.SetQuotas(b.quotas)
@@ -433,9 +434,12 @@ func (b *Broker) Stop(limit time.Duration) error {
 
 // Abandon ends the broker as a crash would, but within limit and with all its goroutines. Connections
 // close without a DISCONNECT, no will is published for that, and the store keeps their sessions as they
-// are: the next broker on that store resumes them and publishes the wills that are due.
+// are: the next broker on that store resumes them and publishes the wills that are due. If a tenant is
+// busy for its part of limit, Abandon returns ErrTenantBusy; the caller must then fence the store.
 func (b *Broker) Abandon(limit time.Duration) error {
-	return b.stop(context.Background(), limit, func(time.Time) { b.Registry.Abandon() })
+	ctx, cancel := b.limitTenants(context.Background(), limit)
+	defer cancel()
+	return b.stop(ctx, limit, func(time.Time) { b.Registry.Abandon() })
 }
 
 // stop implements Stop and Abandon. end is called once no client can connect any longer.
@@ -494,7 +498,7 @@ const (
 	tenantStopSample = 20 * time.Millisecond
 )
 
-// ErrTenantBusy is the result of a Stop that has committed the store, but not closed it.
+// ErrTenantBusy is the result of a Stop or Abandon that has committed the store, but not closed it.
 var ErrTenantBusy = errors.New("the messages or wills of a tenant take too long")
 
 // WithTenantLimit returns the context for a phase of a stop with a limit. If Exits is set, it ends when tenants have been busy for
@@ -503,6 +507,11 @@ func (b *Broker) WithTenantLimit(parent context.Context, limit time.Duration) (c
 	if !b.Exits {
 		return context.WithCancel(parent)
 	}
+	return b.limitTenants(parent, limit)
+}
+
+// limitTenants is WithTenantLimit, whatever Exits says.
+func (b *Broker) limitTenants(parent context.Context, limit time.Duration) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(parent)
 	go func() {
 		var waited time.Duration
@@ -519,7 +528,7 @@ func (b *Broker) WithTenantLimit(parent context.Context, limit time.Duration) (c
 	return ctx, func() { cancel(nil) }
 }
 
-// awaitStop returns the result of a stop, or an error after limit or when ctx ends. The process must then exit: as after a crash, the
+// awaitStop returns the result of a stop, or an error after limit or when ctx ends. The process must then exit or fence the store: as after a crash, the
 // store has all acknowledged messages, and the stored wills that are not published yet.
 func (b *Broker) awaitStop(ctx context.Context, done <-chan error, limit time.Duration) error {
 	late, committed := time.After(limit), make(chan error, 1)

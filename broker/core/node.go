@@ -95,6 +95,13 @@ func (n *Node) Name() string { return n.name }
 // FailedOver reports whether the node belongs to another machine.
 func (n *Node) FailedOver() bool { return n.failedOver }
 
+// Leaving reports whether the services of the node are paused because it is about to leave its cluster.
+func (n *Node) Leaving() bool {
+	n.services.mu.Lock()
+	defer n.services.mu.Unlock()
+	return n.paused
+}
+
 // Ledger returns the accounts of this node. A node that has failed over keeps its own, so its quotas do not shrink.
 func (n *Node) Ledger() *ledger.Ledger { return n.broker.Ledger }
 

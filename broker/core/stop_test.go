@@ -2,6 +2,7 @@ package core_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -202,6 +203,44 @@ func TestStop_TenantsWork(t *testing.T) {
 		watcher, _ = start().Connect(lasting)
 		watcher.Take()
 	})
+}
+
+// TestAbandon_TenantsWills: a node that fails back leaves waiting wills to its next incarnation, and does not wait for one that is running.
+func TestAbandon_TenantsWills(t *testing.T) {
+	for _, running := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			disk := &fuse{Store: memstore.New()}
+			disk.left.Store(1000)
+			start := func() *brokertest.Broker {
+				b := brokertest.Start(t, brokertest.Options{Store: disk, Network: brokertest.Pipes(), Set: []string{"listener.tcp.default.mountpoint=acme"}})
+				b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+				return b
+			}
+			b, lasting := start(), packet.Connect{ClientID: "watcher", HasSessionExpiry: true, SessionExpiry: 3600}
+			watcher, _ := b.Connect(lasting)
+			watcher.Subscribe(mqtt.AtLeastOnce, "will")
+			device, _ := b.Connect(packet.Connect{ClientID: "device", CleanStart: true, Will: &packet.Will{Topic: "will", QoS: mqtt.AtLeastOnce}})
+			for i := range 100 { // so many that the will is queued
+				watcher.Subscribe(mqtt.AtLeastOnce, fmt.Sprintf("$share/%d/will", i))
+			}
+			acme, costly := b.Tenants.Of("acme"), make(chan struct{})
+			defer close(costly)
+			acme.Surcharge.Add(tenancy.MaxCommitLoad)
+			if running {
+				acme.Wills.Go(func() { <-costly })
+			}
+			device.Close()
+			synctest.Wait()
+			began := time.Now()
+			err := b.Abandon(16 * time.Second)
+			if took := time.Since(began); errors.Is(err, core.ErrTenantBusy) != running || took > 3*time.Second {
+				t.Errorf("with a running task %v: %v after %v", running, err, took)
+			}
+			b.Broker = nil
+			watcher, _ = start().Connect(lasting)
+			watcher.Take()
+		})
+	}
 }
 
 // TestStop_TenantsService: neither can a server that the tenant runs for its sink or bridge.

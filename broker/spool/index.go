@@ -1,18 +1,33 @@
 package spool
 
 import (
+	"maps"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/google/btree"
+
+	"github.com/lunemq/lunemq/broker/limits/ledger"
 )
 
 // searchSpans bounds the memory and the number of reads for a search in one mountpoint.
 const searchSpans = 1 << 16
 
 // index has the numbers of the committed entries of one mountpoint in a Schedule, so that a search need not read those of all others.
-// An entry needs about 16 bytes there. It is a *btree.BTreeG, which importers would compile again if they could reach its type.
+// It is a *btree.BTreeG, which importers would compile again if they could reach its type.
 type index any
+
+// indexEntryBytes is about the memory of an entry in an index.
+const indexEntryBytes = 20
+
+// checkIndex returns an error if a tenant has no memory for another entry in its index.
+func (s *Schedule) checkIndex(mountpoint string) error {
+	if isTenant := s.set.ledger.IsTenant; isTenant == nil || !isTenant(mountpoint) {
+		return nil
+	}
+	return s.memory.Check(ledger.Mountpoint(mountpoint), indexEntryBytes)
+}
 
 // btreeOf returns the tree of an index, or nil for nil.
 func btreeOf(x index) *btree.BTreeG[uint64] {
@@ -36,9 +51,38 @@ func (s *Schedule) toggleLocked(mountpoint string, number uint64) {
 	}
 	if _, was := x.Delete(number); !was {
 		x.ReplaceOrInsert(number)
-	} else if x.Len() == 0 {
+		s.memory.Charge(ledger.Mountpoint(mountpoint), indexEntryBytes)
+		return
+	}
+	s.memory.Release(ledger.Mountpoint(mountpoint), indexEntryBytes)
+	if x.Len() == 0 {
 		delete(s.indexes, mountpoint)
 	}
+}
+
+// firstOfFewest returns the spans of the first page of the mountpoint with the fewest entries. It is nil while the indexes are incomplete, and if
+// that mountpoint has more than all others.
+func (s *Schedule) firstOfFewest() (list []span) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var fewest *btree.BTreeG[uint64]
+	for _, mountpoint := range slices.Sorted(maps.Keys(s.indexes)) {
+		if x := btreeOf(s.indexes[mountpoint]); fewest == nil || x.Len() < fewest.Len() {
+			fewest = x
+		}
+	}
+	if !s.loaded || fewest == nil || 2*int64(fewest.Len()) > s.stats.Entries {
+		return nil
+	}
+	fewest.Ascend(func(number uint64) bool {
+		if n := len(list); n > 0 && list[n-1].through == number-1 {
+			list[n-1].through = number
+		} else {
+			list = append(list, span{number - 1, number})
+		}
+		return len(list) < pageEntries && list[len(list)-1].through-list[len(list)-1].after < pageEntries
+	})
+	return list
 }
 
 // spansOf returns ascending ranges that include all entries of a mountpoint, or with "" of all mountpoints. Up to searchSpans

@@ -67,7 +67,7 @@ func TestSchedule_SearchInMountpoint(t *testing.T) {
 }
 
 func TestSchedule_SpansAreBounded(t *testing.T) {
-	s := &Schedule{loaded: true}
+	s := &Schedule{loaded: true, memory: new(ledger.Ledger).Pool(ledger.Budget{})}
 	const count = 2*searchSpans + 1
 	for i := range uint64(count) {
 		s.toggleLocked("acme", 10*(i+1))
@@ -166,4 +166,53 @@ func TestSchedule_ExcessAfterAStart(t *testing.T) {
 			t.Errorf("the large tenant gets %v, and the small one %v", large, small)
 		}
 	})
+}
+
+// TestMove_FewOvertakeManyDelayed: when a node leaves, a tenant's delayed messages hold up neither those of another nor the spools.
+func TestMove_FewOvertakeManyDelayed(t *testing.T) {
+	set, spool := open(t, newDisk(), Config{})
+	s := must(set.ConfigureSchedule(ScheduleConfig{Name: "delayed", Prefix: "$d/",
+		Due: func(now time.Time, _ string) (time.Time, error) { return now.Add(time.Hour), nil }}, func(*mqtt.Message) error { return nil }))
+	var b store.Batch
+	for i := range 5*pageEntries + 3 {
+		m := &mqtt.Message{Mountpoint: "acme", Topic: "$d/1/a", Payload: fmt.Append(nil, i)}
+		if i >= 5*pageEntries {
+			m.Mountpoint = "beta"
+		}
+		s.Record(time.Now(), packet.Single(m), true, &b)
+	}
+	check(set.commit(&b))
+	fill(spool, 3, 1)
+	var order []string
+	moved := map[string]int{}
+	for p := must(set.Export(Address{To: 2})); p != nil; p = must(set.Export(Address{To: 2})) {
+		mountpoint := p.Entries[0].Message.Mountpoint
+		order, moved[mountpoint] = append(order, mountpoint), moved[mountpoint]+len(p.Entries)
+		check(set.Delivered(p))
+	}
+	if !slices.Equal(order[:3], []string{"beta", "", "acme"}) || moved["acme"] != 5*pageEntries || moved["beta"] != 3 {
+		t.Errorf("moved %v in the order %q", moved, order)
+	}
+	if left := s.memory.Used(); left != 0 {
+		t.Errorf("%d bytes of the indexes are still charged", left)
+	}
+}
+
+// TestSchedule_IndexNeedsMemory: delayed.max_bytes is disk space, and may be far more than a tenant's memory.
+func TestSchedule_IndexNeedsMemory(t *testing.T) {
+	l := &ledger.Ledger{IsTenant: func(string) bool { return true }, MaxMemory: func(string) int64 { return 1 << 20 }}
+	l.LimitTenants(func() int64 { return 1 << 30 })
+	set := must(Open(newDisk(), l, "node", func() {}))
+	defer set.Close()
+	s := must(set.ConfigureSchedule(ScheduleConfig{Name: "delayed", Prefix: "$d/",
+		Due: func(now time.Time, _ string) (time.Time, error) { return now.Add(time.Hour), nil }}, func(*mqtt.Message) error { return nil }))
+	of := func(mountpoint string) *mqtt.Message { return &mqtt.Message{Mountpoint: mountpoint, Topic: "$d/1/a"} }
+	var b store.Batch
+	for range 1100 << 10 / indexEntryBytes {
+		s.Record(time.Now(), packet.Single(of("acme")), true, &b)
+	}
+	check(set.commit(&b))
+	if large, small := s.Refuses(of("acme")), s.Refuses(of("beta")); large == nil || small != nil {
+		t.Errorf("the large tenant gets %v, and the small one %v", large, small)
+	}
 }

@@ -144,10 +144,9 @@ func (s *Set) ExportQueues(a Address) (*Parcel, error) {
 	s.moving.Lock()
 	defer s.moving.Unlock()
 	all, sizes := s.All(), map[Queue]int64{}
-	s.smallestFirst = !s.smallestFirst
 	for _, q := range all {
 		sizes[q] = q.Stats().Bytes
-		if !s.smallestFirst {
+		if s.largestFirst {
 			sizes[q] = -sizes[q]
 		}
 		if x, is := q.(*Spool); is && x.DeadLetters() == nil { // nobody waits for dead letters
@@ -156,12 +155,18 @@ func (s *Set) ExportQueues(a Address) (*Parcel, error) {
 	}
 	// The smallest and the largest take turns, so that neither a backlog nor a busy spool holds up the others.
 	all = slices.SortedStableFunc(slices.Values(all), func(a, b Queue) int { return cmp.Compare(sizes[a], sizes[b]) })
-	for _, kind := range [...]byte{kindSchedule, kindSpool} { // delayed messages are the more urgent
+	kinds := []byte{kindSchedule, kindSpool} // they take turns too
+	if s.spoolsFirst {
+		slices.Reverse(kinds)
+	}
+	for _, kind := range kinds {
 		for _, q := range all {
 			if _, is := q.(*Schedule); is != (kind == kindSchedule) {
 				continue
 			}
 			if p, err := s.export(a, target(kind, q.Name()), q.export); p != nil || err != nil {
+				s.spoolsFirst = kind == kindSchedule
+				s.largestFirst = s.largestFirst != (kind == kindSpool)
 				return p, err
 			}
 		}

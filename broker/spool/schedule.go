@@ -45,8 +45,9 @@ type Schedule struct {
 
 	// releasing is held from the choice of entries to remove until the result of the commit. Those that remove the entries
 	// of one mountpoint share it, and hold its slot in mountpoints. queue.removing only serializes head.
-	releasing   sync.RWMutex
-	mountpoints fair.Slots
+	releasing      sync.RWMutex
+	mountpoints    fair.Slots
+	exportedFewest bool // see export; guarded by releasing
 
 	config   ScheduleConfig
 	counter  uint32
@@ -60,6 +61,7 @@ type Schedule struct {
 
 	indexes map[string]index // by mountpoint
 	loaded  bool             // they include the entries from before the start
+	memory  *ledger.Pool     // has their charges
 }
 
 // counterBlock is how many numbers are reserved at a time.
@@ -158,6 +160,9 @@ func (s *Schedule) roomLocked(m *mqtt.Message) error {
 		return &Refusal{mqtt.QuotaExceeded, "this user has too many delayed messages", &s.queue, fmt.Errorf("%w for this user", ErrFull)}
 	case err != nil:
 		return &Refusal{mqtt.QuotaExceeded, "this tenant has too many delayed messages", &s.queue, fmt.Errorf("%w for this tenant", ErrFull)}
+	}
+	if err := s.checkIndex(m.Mountpoint); err != nil {
+		return &Refusal{mqtt.QuotaExceeded, "this tenant has no memory for further delayed messages", &s.queue, fmt.Errorf("%w: %w", ErrFull, err)}
 	}
 	return nil
 }
@@ -403,11 +408,20 @@ func (s *Schedule) Purge(ctx context.Context) (int, error) {
 	return s.Delete(ctx, "", func(*Entry) bool { return true })
 }
 
-// export implements movable.
+// export implements movable. The first entries of all take turns with those of the mountpoint that has the fewest, so that a large
+// one does not make the others late.
 func (s *Schedule) export(f func([]Entry, *store.Batch)) (int, error) {
 	s.releasing.Lock()
 	defer s.releasing.Unlock()
-	list, err := s.head(pageEntries)
+	var list []Entry
+	var err error
+	s.exportedFewest = !s.exportedFewest
+	if s.exportedFewest {
+		list, _, _, err = s.pageOf(s.firstOfFewest())
+	}
+	if len(list) == 0 && err == nil {
+		list, err = s.head(pageEntries)
+	}
 	if len(list) == 0 {
 		return 0, err
 	}

@@ -50,8 +50,8 @@ type Set struct {
 	closed  atomic.Bool
 	scans   fair.Slots // see queue.scanInTurn
 
-	moving        sync.Mutex // held while entries are taken from or given to another node
-	smallestFirst bool       // the order of the last ExportQueues; guarded by moving
+	moving                    sync.Mutex // held while entries are taken from or given to another node
+	largestFirst, spoolsFirst bool       // the order of the next ExportQueues; guarded by moving
 
 	mu      sync.Mutex
 	queues  map[string]Queue
@@ -148,6 +148,7 @@ func (s *Set) addSpoolLocked(name string) error {
 func (s *Set) addScheduleLocked(name string) error {
 	x := &Schedule{waitsFor: math.MaxUint64}
 	x.init(s, name, kindSchedule, name)
+	x.memory = s.ledger.Pool(ledger.Budget{Name: name + "_index", Resource: ledger.Memory})
 	marker, err := s.record(kindRecord + name)
 	x.loaded = marker == nil
 	if err == nil && marker != nil {

@@ -137,7 +137,21 @@ func (l *Ledger) CheckDisk(mountpoint string, who mqtt.Principal, n int64) error
 		return nil
 	}
 	tenant := l.isTenant(mountpoint)
-	var all, own int64
+	all, own := l.usedOnDisk(mountpoint, who)
+	if tenant {
+		room = quota.Room(all, room)
+	}
+	if n > quota.Room(own, room) {
+		return ErrDiskShare
+	}
+	if tenant {
+		return l.checkMargin(mountpoint, all, n)
+	}
+	return nil
+}
+
+// usedOnDisk returns what a mountpoint and a payer in it have in the pools of CheckDisk.
+func (l *Ledger) usedOnDisk(mountpoint string, who mqtt.Principal) (all, own int64) {
 	l.disk.mu.RLock()
 	defer l.disk.mu.RUnlock()
 	for _, p := range l.disk.mixed {
@@ -151,14 +165,5 @@ func (l *Ledger) CheckDisk(mountpoint string, who mqtt.Principal, n int64) error
 			all, own = all+p.UsedIn(mountpoint), own+p.UsedBy(Payer(mountpoint, who)) // what has no owner there is not of this mountpoint
 		}
 	}
-	if tenant {
-		room = quota.Room(all, room)
-	}
-	if n > quota.Room(own, room) {
-		return ErrDiskShare
-	}
-	if tenant {
-		return l.checkMargin(mountpoint, all, n)
-	}
-	return nil
+	return all, own
 }

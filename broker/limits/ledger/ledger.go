@@ -70,6 +70,8 @@ type Ledger struct {
 	// ShortDisk is pressure.Watch.ShortDiskFor: the bytes that are free for a mountpoint and min_free_disk, or zeros if there is plenty of
 	// space. The rules of IsTenant hold for it too.
 	ShortDisk func(mountpoint string) (free, minFree int64)
+	// Replaceable is pressure.Watch.Replaceable. The rules of IsTenant hold for it too.
+	Replaceable func() int64
 
 	absent       atomic.Int64 // see SetAbsentNodes
 	failovers    atomic.Bool  // see ExpectFailovers

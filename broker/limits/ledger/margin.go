@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/lunemq/lunemq/broker/limits/quota"
+	"github.com/lunemq/lunemq/broker/mqtt"
 )
 
 // Shares of the disk alone do not protect min_free_disk. The disk also has the replicas of other nodes, whose ledgers each
@@ -49,10 +50,23 @@ func (l *Ledger) MarginIsClosed(mountpoint string) bool {
 	return minFree > 0 && free <= minFree+minFree/moveMargin
 }
 
-// MayReplace reports whether a mountpoint may replace stored data by as much new data without a check of the disk. A tenant may not once
-// its margin is closed, because the old data may have been compressed or shared, and the new data need many times its space.
+// MayReplace reports whether a mountpoint may replace data in the pools of CheckDisk by as much new data, without a check of the disk. A tenant
+// may not once its margin is closed, because the old data may have been compressed or shared, and the new data need many times its space.
+// If only the reservations of others close the margin, it may hold Replaceable: a full stream would otherwise stop for good.
 func (l *Ledger) MayReplace(mountpoint string) bool {
-	return !l.MarginIsClosed(mountpoint) || !l.isTenant(mountpoint)
+	return l.mayReplace(mountpoint, func() int64 {
+		all, _ := l.usedOnDisk(mountpoint, mqtt.Principal{})
+		return all
+	})
+}
+
+// MayReplace is Ledger.MayReplace for what this pool counts.
+func (p *Pool) MayReplace(mountpoint string) bool {
+	return p.ledger.mayReplace(mountpoint, func() int64 { return p.UsedIn(mountpoint) })
+}
+
+func (l *Ledger) mayReplace(mountpoint string, has func() int64) bool {
+	return !l.MarginIsClosed(mountpoint) || !l.isTenant(mountpoint) || l.Replaceable != nil && has() < l.Replaceable()
 }
 
 // checkMargin is CheckMargin for a tenant that has so many bytes.

@@ -103,3 +103,12 @@ func (w *Watch) withoutQuotas(c Class, room int64) int64 {
 
 // deduct subtracts n from room, as far as floor remains.
 func deduct(room, n, floor int64) int64 { return min(room, max(room-n, floor)) }
+
+// Replaceable returns how many bytes of one kind a tenant may hold and still replace, if it lacks only reserved space. Two kinds of that size fit
+// beside the reservation even if nothing is compressed or shared. It is 0 if the lower half of the margin is reached without the reservation.
+func (w *Watch) Replaceable() int64 {
+	if free, minFree := w.ShortDiskFor(HasQuota); w == nil || minFree > 0 && free <= minFree+minFree/4 {
+		return 0
+	}
+	return max(0, w.DiskSize()-w.MinDisk()-w.space.forQuotas.Load()) / w.copies() / 2
+}

@@ -50,9 +50,10 @@ func (b *bridge) updateClaim(ctx context.Context, change func(*claim)) error {
 
 // Delays between nodes.
 const (
-	pollInterval = time.Second
-	callTimeout  = 5 * time.Second
-	claimStagger = 300 * time.Millisecond // between nodes that find no active one
+	pollInterval  = time.Second
+	resignTimeout = time.Second
+	callTimeout   = 5 * time.Second
+	claimStagger  = 300 * time.Millisecond // between nodes that find no active one
 )
 
 // runInCluster leads or follows, as the claim says, until ctx ends.
@@ -83,6 +84,20 @@ func (r *runner) runInCluster(ctx context.Context) {
 		end()
 		all.Wait()
 	}
+	if r.node.Leaving() && r.claim().Node == r.node.Name() {
+		r.resign(ctx)
+	}
+}
+
+// resign lets another node become the active one at once. The spools of other bridges and sinks can hold up a leave for long.
+func (r *runner) resign(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resignTimeout)
+	defer cancel()
+	_ = r.updateClaim(ctx, func(c *claim) { // otherwise the others take over after Timing.Takeover
+		if c.Node == r.node.Name() {
+			c.Node = ""
+		}
+	})
 }
 
 // applyClientID writes client_id to the claim if the setting has changed on this machine. Machines may differ in it,

@@ -76,3 +76,20 @@ func TestCluster_ClientIDOfBridgeThatIsAddedAgain(t *testing.T) {
 		})
 	}
 }
+
+// TestCluster_LeavingNodeResigns: another node takes over while the leave is still in progress.
+func TestCluster_LeavingNodeResigns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, p := openCluster(t)
+		p[1].apply("topic.1=x in 1")
+		p[2].apply("topic.1=x in 1")
+		before := p[2].Rows()[0].Active
+		if err := x.Node(1).Control().Pause(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		scenario.Sleep(2 * time.Second)
+		if after := p[2].Rows()[0].Active; after == before || after == "" {
+			t.Errorf("%q was active, and now %q", before, after)
+		}
+	})
+}

@@ -493,3 +493,30 @@ func TestDiskMargin_Replacements(t *testing.T) {
 		}
 	})
 }
+
+// TestReservation_Replacements: a quota that is filled counts twice, as data and as a reservation. That must not stop another tenant's full stream.
+func TestReservation_Replacements(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const mb = 1 << 20
+		w := pressure.NewFixed(0, 0)
+		w.Reserve(1)
+		b := brokertest.Start(t, brokertest.Options{Network: &pipes{make(chan net.Conn), make(chan struct{})}, Pressure: w,
+			Plugins: []broker.Plugin{tenant.Plugin(), stream.Plugin()}, Set: []string{"listener.tcp.default.mountpoint=acme",
+				"stream.s.topic=stream", "stream.s.mountpoint=acme", "stream.s.max_bytes=2MB"}})
+		says(t, b, "tenant add mountpoint=acme", "Done")
+		says(t, b, "tenant add mountpoint=beta max_queued_bytes=100MB", "Done")
+		p, _ := b.Connect(clean("p"))
+		publish := func(free int64, topic string) bool {
+			w.SetDisk(free, 8*mb)
+			defer timetest.Sleep(2 * time.Second)
+			return !p.Publish(packet.Publish{Topic: topic, QoS: mqtt.AtLeastOnce, Retain: topic != "stream", Payload: make([]byte, largeItem)}).IsError()
+		}
+		for range 50 {
+			publish(210*mb, "stream")
+		}
+		publish(210*mb, "old")
+		if stream, old, added := publish(110*mb, "stream"), publish(110*mb, "old"), publish(110*mb, "new"); !stream || !old || added {
+			t.Errorf("accepted for the stream %v, as a replacement %v, and as a new topic %v", stream, old, added)
+		}
+	})
+}

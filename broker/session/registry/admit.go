@@ -46,7 +46,7 @@ func (c *Client) LacksDisk(m *mqtt.Message, d mqtt.Delivery, others int) (lacks,
 func (c *Client) PostponesForwarded(m *mqtt.Message) bool {
 	c.Lock()
 	defer c.Unlock()
-	return c.wouldDropForDisk(m.Size(), &mqtt.Delivery{QoS: m.QoS}) && !c.arriving() && !c.st.HasGap()
+	return c.wouldDropForDisk(m.Size(), &mqtt.Delivery{QoS: m.QoS}) && !c.arriving() && !c.st.HasGap() && !c.forbids(m.Topic)
 }
 
 // SharesDisk reports whether a mountpoint is a tenant, and the store so short of space that shares apply. A share depends on what other
@@ -348,7 +348,7 @@ func (c *Client) makesRoom(size int, full mqtt.DropReason) bool {
 	if policy == tenancy.Refuse || policy == tenancy.DropNew && !l.LIFO || !l.Fits(0, 0, size) {
 		return false
 	}
-	if c.storeRoom() >= 0 && !c.reg.Ledger.MayReplace(c.key.Mountpoint) && c.entersDiskMargin(int64(size)) {
+	if c.storeRoom() >= 0 && !c.reg.pools.queues.MayReplace(c.key.Mountpoint) && c.entersDiskMargin(int64(size)) {
 		return false
 	}
 	_, bytes := c.st.Queued()

@@ -128,7 +128,7 @@ func (c *Client) StoreRecord() { c.reg.commit(c.record(), nil) }
 func (c *Client) record() *store.Batch {
 	var b store.Batch
 	switch {
-	case c.dead || !c.st.Recorded() || c.reg.abandoned.Load():
+	case c.dead || !c.st.Recorded() || c.reg.abandoned.Err() != nil:
 	case c.conn != nil:
 		c.st.PutAs(&b, c.st.Record())
 	case c.away != nil:
@@ -357,7 +357,7 @@ func (r *Registry) Detach(now time.Time, c *Client, a Attachment, withWill bool)
 	var work followUp
 	var b store.Batch
 	c.Lock()
-	if !c.Attached(a) || r.abandoned.Load() {
+	if !c.Attached(a) || r.abandoned.Err() != nil {
 		c.Unlock()
 		return
 	}

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"context"
 	"hash/maphash"
 	"maps"
 	"slices"
@@ -117,7 +118,8 @@ type Registry struct {
 	edits           fair.Slots // of queues
 	disconnects     disconnectLog
 	// abandoned is set once Detach must do nothing, see Abandon.
-	abandoned atomic.Bool
+	abandoned context.Context // see Abandoned
+	abandon   context.CancelFunc
 	passes    passes
 	passing   tenancy.Semaphore // see reservePage
 	ending    tenancy.Semaphore // tenancy.Account.Ending for all other mountpoints
@@ -143,6 +145,7 @@ func New(d Deps) *Registry {
 	r := &Registry{Deps: d, seed: maphash.MakeSeed(), closed: make(chan struct{}),
 		passing: make(tenancy.Semaphore, commonPages), ending: make(tenancy.Semaphore, commonPages),
 		passes: passes{next: map[passKey]passRequest{}, full: map[groupKey]time.Time{}, rechecks: map[*Client]*recheck{}}}
+	r.abandoned, r.abandon = context.WithCancel(context.Background())
 	r.openPools()
 	r.WillReserve.open(r)
 	r.fullQueues.added = make(chan struct{}, 1)
@@ -163,9 +166,12 @@ func (r *Registry) Close() {
 // Abandon is like Close, for a node that is about to close connections whose clients have not left. From
 // now on Detach does nothing, so that no will is published and the stored sessions stay as they are.
 func (r *Registry) Abandon() {
-	r.abandoned.Store(true)
+	r.abandon()
 	r.Close()
 }
+
+// Abandoned returns a context that ends with Abandon. Work that the next broker on the store repeats need not be finished then.
+func (r *Registry) Abandoned() context.Context { return r.abandoned }
 
 // at returns the shard of a key.
 func (r *Registry) at(key mqtt.SessionKey) *shard {
