@@ -27,7 +27,7 @@ import (
 // use.
 type Migrator struct {
 	// FlushWills is wills.Wills.Flush. Set before Start.
-	FlushWills func(client string)
+	FlushWills func(client string) bool
 	// RoutesStale is routes.Remote.Stale. Set before Start.
 	RoutesStale func() bool
 	// Opened is closed when clients can register. Set before Start.

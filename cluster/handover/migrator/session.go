@@ -333,8 +333,7 @@ func (w *worker) send(st *step) {
 			return
 		}
 	case msg.Type == migration.Ready:
-		m.FlushWills(w.session.name)
-		if !w.describe(st, &p) {
+		if !m.FlushWills(w.session.name) || !w.describe(st, &p) {
 			return
 		}
 		if len(msg.Former) > 0 { // the next owner relays the records of earlier owners with its ownership record
@@ -345,7 +344,9 @@ func (w *worker) send(st *step) {
 			p.Marks = m.table.Marks(nodes...)
 		}
 	case msg.Type == migration.Moved && msg.Node == 0:
-		m.FlushWills(w.session.name)
+		if !m.FlushWills(w.session.name) {
+			return
+		}
 		c := m.table.Lookup(w.session.name)
 		if c.Node == m.node.Self && !c.Volatile && m.node.Commit(&store.Batch{}) != nil { // the end of the session is not committed
 			return

@@ -203,26 +203,28 @@ func (w *Wills) awaitTurn(done <-chan struct{}) bool {
 
 // Flush is called before a client continues at another node. It publishes the client's held wills and events, and waits until the
 // reachable nodes have all wills of its mountpoint, for local.Patience at most. It also waits for their commit: after a crash, this
-// node would discard the will of a client that has connected elsewhere.
-func (w *Wills) Flush(name string) {
+// node would discard the will of a client that has connected elsewhere. It returns false if the node stops before a will of the client
+// has had its turn; the client must then wait for the next incarnation.
+func (w *Wills) Flush(name string) bool {
 	w.awaitLease(name)
 	w.Release(name)
 	key := format.ParseSession(name)
-	if done := w.node.WaitingWill(key); done != nil {
-		w.awaitTurn(done)
+	if done := w.node.WaitingWill(key); done != nil && !w.awaitTurn(done) {
+		return false
 	}
 	w.node.Registry.Lifecycle.Flush(key, local.Patience)
 	mountpoint := key.Mountpoint
 	c := w.countsOf(mountpoint)
 	waiting, count := c.waiting.Load(), c.published.Load()
 	if waiting == 0 && count <= c.flushed.Load() {
-		return
+		return true
 	}
 	defer c.flushed.Store(count)
 	ctx, cancel := context.WithTimeout(w.node.Context, local.Patience)
 	defer cancel()
 	w.awaitPeers(ctx, mountpoint)
 	w.node.Committed(w.node.Commit(&store.Batch{}))
+	return true
 }
 
 // awaitPeers waits until the reachable nodes have the messages of a mountpoint that were routed so far, or ctx ends.

@@ -145,5 +145,8 @@ func (m *Machine) begin(node membership.Node, h *localReplica) (run *replica.Sto
 	return run, func() {
 		end()
 		_ = run.Close() // its error is that of an incarnation that has ended
+		if node != m.config.Self.ID {
+			run.End() // work that end has not waited for must resign its lease, and publish no wills
+		}
 	}
 }

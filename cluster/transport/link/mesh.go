@@ -67,8 +67,9 @@ type Mesh struct {
 	cancel context.CancelFunc
 	work   tasks.Group
 
-	mu    sync.Mutex
-	peers map[membership.Node]*peer
+	mu     sync.Mutex
+	peers  map[membership.Node]*peer
+	routed bool // the port has been told to route connections here
 }
 
 // peer is the state of one peer.
@@ -152,8 +153,9 @@ func (m *Mesh) Peers(list []Peer) {
 	if m.ctx.Err() != nil {
 		return
 	}
-	if m.config.Port != nil {
-		m.config.Port.add(m) // from now on the port routes connections here
+	if m.config.Port != nil && !m.routed { // only once, or an incarnation that is slow to stop would displace the next one
+		m.routed = true
+		m.config.Port.add(m)
 	}
 	keep := map[membership.Node]bool{}
 	for _, x := range list {

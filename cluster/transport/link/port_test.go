@@ -109,3 +109,27 @@ func TestPort_ClosedAfterHandshake(t *testing.T) {
 		mesh.Close() // synctest reports a deadlock
 	})
 }
+
+// TestPort_EarlierIncarnation: a node that is still stopping does not take the port from its successor.
+func TestPort_EarlierIncarnation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, nodes: map[string]*member{}}
+		c := w.start(2, 1).mesh.config
+		c.Port, c.Local.Judge = NewPort(), nil
+		start := func() *Mesh {
+			mesh, err := New(c)
+			if err != nil {
+				t.Fatal(err)
+			}
+			mesh.Peers(nil)
+			return mesh
+		}
+		earlier, later := start(), start()
+		defer later.Close()
+		earlier.Peers(nil)
+		earlier.Close()
+		if c.Port.meshes[later.target()] != later {
+			t.Error("the port does not lead to the later incarnation")
+		}
+	})
+}
