@@ -15,6 +15,7 @@ type Login struct {
 	Source     string
 	Generation uint64 // see mqtt.Identity.Generation
 	// Inherits is a source from which the operator has moved the user. The user keeps the sessions that it had there.
+	// A user with a Generation needs one, of any name, to keep its sessions of mqtt.SourceUnknown.
 	Inherits string
 	// Bound is set if the credentials are valid for the client's mountpoint alone. Only such a login is admitted by the
 	// listener of a tenant, unless it shares the plugin, see Selection.Shared.

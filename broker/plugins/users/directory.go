@@ -185,6 +185,9 @@ func (e editor) put(k kind, name, record string) {
 	}
 }
 
+// firstGeneration is user.Generation until a user of the mountpoint is deleted.
+const firstGeneration = 1
+
 // generationKey is the key of user.Generation for new users. Each deletion of a user makes it another random number.
 func (d directory) generationKey() string { return keyGeneration + " " + d.mountpoint }
 
@@ -213,7 +216,7 @@ func (e editor) putUser(name string, u *user) error {
 			text, _ = e.tx.Get(keyGeneration)
 		}
 		n, _ := strconv.ParseUint(text, 10, 32) // 0 before the first deletion
-		u.Generation = max(1, uint32(n))
+		u.Generation = max(firstGeneration, uint32(n))
 	} else if !hasPassword(record) && u.hash != "" { // until now the record gave roles to a user of the password file
 		u.Inherits = passwordFile
 	}

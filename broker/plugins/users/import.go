@@ -154,6 +154,8 @@ func (imp *imported) store(e editor, replace bool) error {
 			if replaces && !replace {
 				return imp.conflict(kindUser, name)
 			}
+		} else {
+			u.Inherits = cmp.Or(u.Inherits, nameOnly)
 		}
 		if err := e.putUser(name, u); err != nil {
 			return imp.errorOf(kindUser, name, fmt.Errorf("user %q: %w", name, err))
@@ -165,8 +167,11 @@ func (imp *imported) store(e editor, replace bool) error {
 	return imp.deleteStale(e, replace)
 }
 
-// passwordFile is the login source of password files.
-const passwordFile = "passwd"
+// Values of user.Inherits.
+const (
+	passwordFile = "passwd" // the login source of password files
+	nameOnly     = "name"   // no login source: the user keeps only its sessions of another broker or an earlier version
+)
 
 func readPasswords(path, text string) (*imported, error) {
 	hashes, err := passwd.Hashes(path, text)

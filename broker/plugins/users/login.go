@@ -69,7 +69,11 @@ func (u *user) admit(name string, c *hook.Client, proof uint64, how string) hook
 
 // login describes the user to the broker.
 func (u *user) login() hook.Login {
-	return hook.Login{Generation: uint64(u.Generation), Inherits: u.Inherits, Bound: true}
+	l := hook.Login{Generation: uint64(u.Generation), Inherits: u.Inherits, Bound: true}
+	if l.Inherits == "" && u.Generation == firstGeneration { // no user had been deleted, so none had this name
+		l.Inherits = nameOnly
+	}
+	return l
 }
 
 // deleted implements hook.Plugin.Deleted.

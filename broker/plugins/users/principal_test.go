@@ -214,6 +214,33 @@ func TestPrincipal_AdoptsSessionOfEarlierVersion(t *testing.T) {
 	}
 }
 
+// After any deletion, a session of an earlier version may be that of the deleted user: the node may have crashed before its sweep.
+func TestPrincipal_NamesakeOfSessionOfEarlierVersion(t *testing.T) {
+	for command, keeps := range map[string]bool{
+		"user add username=ann password=pw-ann":                         false,
+		"user import path=" + file(t, "user_id,password\nann,pw-ann\n"): true,
+	} {
+		for _, owned := range []bool{true, false} {
+			o := brokertest.Options{ACL: "topic #\n", Store: memstore.New()}
+			var b store.Batch
+			b.AddSession(&store.Session{Key: mqtt.SessionKey{ClientID: "ann-1"}, Username: store.Owner("ann", owned), Expiry: store.Forever,
+				Subscriptions: []mqtt.Subscription{{Filter: "a", QoS: 1}}})
+			b.Submit(o.Store, func(error) {})
+			r := start(t, o, "user add username=bob password=pw-bob", "user delete username=bob")
+			r.Inject(&mqtt.Message{Topic: "a", QoS: 1})
+			r.do(command)
+			c, ack := r.Connect(persistent(login("ann")))
+			if ack.SessionPresent != keeps {
+				t.Fatalf("%s, owned %t: session present %t", command, owned, ack.SessionPresent)
+			}
+			if keeps {
+				c.Take()
+			}
+			c.Quiet()
+		}
+	}
+}
+
 func TestTenant_ListenerAdmitsBoundSources(t *testing.T) {
 	const ok, refused = mqtt.Success, mqtt.BadUserNameOrPassword
 	for _, x := range []struct {

@@ -12,10 +12,16 @@ import (
 // Continues reports whether the connection is of the same user as an earlier one. Anonymous clients count as one user, since
 // their addresses change. So does a name that no login source had vouched for.
 func (n *Connection) Continues(earlier mqtt.Principal) bool {
-	source := earlier.Identity().Source
-	return earlier.Username() == n.Info.Username && (earlier == n.Info.Principal || n.Info.Username == "" ||
-		source == mqtt.SourceUnknown || source == mqtt.SourceUnverified || source == n.Inherits ||
-		source == mqtt.SourceCertificate && n.Info.Proven)
+	switch source := earlier.Identity().Source; {
+	case earlier.Username() != n.Info.Username:
+		return false
+	case earlier == n.Info.Principal || n.Info.Username == "":
+		return true
+	case source == mqtt.SourceUnknown: // a new user may have the name of a deleted one, whose session no sweep has ended yet
+		return n.Info.Principal.Identity().Generation == 0 || n.Inherits != ""
+	default:
+		return source == mqtt.SourceUnverified || source == n.Inherits || source == mqtt.SourceCertificate && n.Info.Proven
+	}
 }
 
 // Replaces reports whether the connection ends a session of an earlier principal instead of resuming it. A new user with an old
@@ -26,7 +32,8 @@ func (n *Connection) Replaces(earlier mqtt.Principal, owned bool) bool {
 	case n.Continues(earlier):
 		return false
 	case earlier.Username() == n.Info.Username:
-		return earlier.Identity().Source == id.Source || n.Owns && owned && id.Generation != 0
+		source := earlier.Identity().Source
+		return source == id.Source || n.Owns && (owned || source == mqtt.SourceUnknown) && id.Generation != 0
 	}
 	return n.Owns && owned && earlier.Username() == ""
 }
