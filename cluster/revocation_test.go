@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,6 +26,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/ban"
 	"github.com/lunemq/lunemq/broker/plugins/delayed"
 	"github.com/lunemq/lunemq/broker/plugins/jwt"
+	"github.com/lunemq/lunemq/broker/plugins/sparkplug"
 	"github.com/lunemq/lunemq/broker/plugins/stream"
 	"github.com/lunemq/lunemq/broker/plugins/tenant"
 	"github.com/lunemq/lunemq/broker/plugins/users"
@@ -43,6 +45,7 @@ type deliveryPath struct {
 	after       int
 	retain      bool // they are retained before the client subscribes
 	unsubscribe bool
+	moved       bool // the operator moves them from another session
 	shared      bool // another member must get what kim does not
 }
 
@@ -56,11 +59,15 @@ var deliveryPaths = []deliveryPath{
 	{name: "unsubscribed", qos: 1, window: 2, before: 5, unsubscribe: true},
 	{name: "unsubscribed-disk", qos: 1, window: 2, before: 300, unsubscribe: true},
 	{name: "retained", qos: 1, window: 1, before: 300, retain: true},
+	{name: "moved", qos: 1, window: 1, before: 5, moved: true},
 	{name: "share", filter: "$share/g/secret/share/#", qos: 1, window: 1, before: 5, after: 6, shared: true},
 	{name: "share-disk", filter: "$share/g/secret/share-disk/#", qos: 1, window: 1, before: 100, shared: true},
 	{name: "stream", filter: "$stream/s", qos: 1, window: 1, before: 5, after: 3},
 	{name: "jobs", filter: "$queue/q", qos: 1, window: 1, before: 5, after: 6, shared: true},
 }
+
+// certificates precedes the topics of Sparkplug births in their retained copies.
+const certificates = "$sparkplug/certificates/"
 
 // revocationKind gives kim access to secret/#, and changes something.
 type revocationKind struct {
@@ -73,6 +80,7 @@ type revocationKind struct {
 	endsSessions  bool   // kim does not get its sessions again
 	tenant        bool   // all clients belong to one
 	keepsDeferred bool   // kim's wills and delayed messages are still published
+	sparkplug     bool   // the only path is that of birth certificates, whose topics replace secret/# in all rules
 }
 
 var revocationKinds = []revocationKind{
@@ -109,17 +117,22 @@ var revocationKinds = []revocationKind{
 	{name: "hook is asked again", set: []string{"plugins.granter=on"}, grant: func(r *revocationRig) { r.hook.grants.Store(true) },
 		keepsDeferred: true, revoke: func(r *revocationRig) {
 			r.hook.grants.Store(false)
-			for _, p := range deliveryPaths {
-				r.first.Broker.Admin("session reauthorize username=kim client-id=" + p.name)
-			}
+			r.reauthorize()
 		}},
 	{name: "hook fails when it is asked again", set: []string{"plugins.granter=on"}, grant: func(r *revocationRig) { r.hook.grants.Store(true) },
 		keepsDeferred: true, revoke: func(r *revocationRig) {
 			r.hook.grants.Store(false)
 			r.hook.fails.Store(true)
 			defer r.hook.fails.Store(false)
-			for _, p := range deliveryPaths {
-				r.first.Broker.Admin("session reauthorize username=kim client-id=" + p.name)
+			r.reauthorize()
+		}},
+	{name: "another user takes the sessions", set: []string{"session_owner=any"}, grant: byRole, keepsDeferred: true, endsSessions: true,
+		revoke: func(r *revocationRig) {
+			commands("user add username=ann password=pw")(r)
+			r.username = "ann"
+			for _, p := range r.paths {
+				c, _ := r.last.Connect(loginAs(p.name, "ann", "pw"))
+				r.taken = append(r.taken, &inbox{c: c, topics: map[string]bool{}})
 			}
 		}},
 	{name: "hook is not asked again", set: []string{"plugins.granter=on"}, grant: func(r *revocationRig) { r.hook.grants.Store(true) },
@@ -134,7 +147,7 @@ var byRole = commands("role allow role=r topic=secret/#")
 func commands(lines ...string) func(*revocationRig) {
 	return func(r *revocationRig) {
 		for _, line := range lines {
-			if got := r.last.Broker.Admin(line + r.mountpoint); !strings.HasPrefix(got, "Done") && !strings.HasPrefix(got, "Banned") {
+			if got := r.last.Broker.Admin(r.rooted(line) + r.mountpoint); !strings.HasPrefix(got, "Done") && !strings.HasPrefix(got, "Banned") {
 				r.t.Fatalf("%s: %s", line, got)
 			}
 		}
@@ -144,7 +157,7 @@ func commands(lines ...string) func(*revocationRig) {
 func byFile(rule string) func(*revocationRig) {
 	return func(r *revocationRig) {
 		path := filepath.Join(r.t.TempDir(), "acl")
-		if err := os.WriteFile(path, []byte("user kim\ntopic $stream/s\ntopic $queue/q\n"+rule+"\n"), 0o600); err != nil {
+		if err := os.WriteFile(path, []byte("user kim\ntopic $stream/s\ntopic $queue/q\n"+r.rooted(rule)+"\n"), 0o600); err != nil {
 			r.t.Fatal(err)
 		}
 		settings("acl.acl_file=" + path)(r)
@@ -192,7 +205,7 @@ func byToken(filter string) func(*revocationRig) {
 	return func(r *revocationRig) {
 		encode := base64.RawURLEncoding.EncodeToString
 		text := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":"kim","aud":"mqtt","exp":%d,"acl":{"all":[%q]}}`,
-			time.Now().Add(deferredAfter-10*time.Second).Unix(), filter))
+			time.Now().Add(deferredAfter-10*time.Second).Unix(), r.rooted(filter)))
 		mac := hmac.New(sha256.New, []byte(tokenSecret))
 		mac.Write([]byte(text))
 		r.username, r.password = "token", text+"."+encode(mac.Sum(nil))
@@ -230,6 +243,23 @@ type revocationRig struct {
 	mountpoint         string // an argument for commands
 	method             string // kim's authentication method, if any
 	passwordFile       string
+	root               string // takes the place of secret/
+	paths              []deliveryPath
+	taken              []*inbox // the clients of another user that have taken the sessions of kim
+}
+
+// rooted returns a rule or command for the topics of the rig. The filter # does not match those that begin with $.
+func (r *revocationRig) rooted(text string) string {
+	if text == "#" && r.root != "secret/" {
+		return certificates + "#"
+	}
+	return strings.ReplaceAll(text, "secret/", r.root)
+}
+
+func (r *revocationRig) reauthorize() {
+	for _, p := range r.paths {
+		r.first.Broker.Admin("session reauthorize username=kim client-id=" + p.name)
+	}
 }
 
 func loginAs(id, username, password string) packet.Connect {
@@ -278,13 +308,16 @@ func readAll(list []*inbox, acknowledge bool) {
 
 const deferredAfter = 70 * time.Second
 
-// TestRevocation runs each path by which a message reaches a client against each way to lose the permission.
+// TestRevocation runs each path by which a message reaches a client against each way to lose the permission. Simulated time
+// allows no file watcher or socket, so auth_cache and cached webhook responses are in cmd/e2e/scripts, and revoked certificates in broker/core.
 func TestRevocation(t *testing.T) {
 	for _, kind := range revocationKinds {
 		for _, size := range []int{1, 3} {
 			for _, connected := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s/nodes=%d/connected=%t", kind.name, size, connected), func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) { newRevocationRig(t, kind, size).run(kind, connected) })
+					for _, kind.sparkplug = range []bool{false, true} {
+						synctest.Test(t, func(t *testing.T) { newRevocationRig(t, kind, size).run(kind, connected) })
+					}
 				})
 			}
 		}
@@ -292,9 +325,13 @@ func TestRevocation(t *testing.T) {
 }
 
 func newRevocationRig(t *testing.T, kind revocationKind, size int) *revocationRig {
-	r := &revocationRig{t: t, size: size, username: "kim", password: "pw"}
+	r := &revocationRig{t: t, size: size, username: "kim", password: "pw", root: "secret/", paths: deliveryPaths}
 	if kind.tenant {
 		r.mountpoint, kind.set = " mountpoint=acme", []string{"listener.tcp.default.mountpoint=acme", "stream.s.mountpoint=acme", "queue.q.mountpoint=acme"}
+	}
+	if kind.sparkplug {
+		r.root, r.paths = certificates+"spBv1.0/secret/", []deliveryPath{{name: "NBIRTH", qos: 1, window: 1, before: 20, retain: true}}
+		kind.set = append(slices.Clone(kind.set), "sparkplug.enabled=on")
 	}
 	if kind.atLogin {
 		r.method = "JWT"
@@ -304,7 +341,7 @@ func newRevocationRig(t *testing.T, kind revocationKind, size int) *revocationRi
 			"plugins.jwt=on", "jwt.main.secret=" + tokenSecret, "jwt.main.audience=mqtt"}, kind.set...),
 		Plugins: func() []broker.Plugin {
 			return []broker.Plugin{users.Plugin(), ban.Plugin(), jwt.Plugin(), stream.Plugin(), workqueue.Plugin(), delayed.Plugin(), tenant.Plugin(),
-				brokertest.Hooks("granter", &r.hook)}
+				sparkplug.Plugin(), brokertest.Hooks("granter", &r.hook)}
 		}})
 	r.first, r.last = r.nodes.Node(1), r.nodes.Node(size)
 	scenario.Converge(r.nodes)
@@ -329,7 +366,7 @@ func (r *revocationRig) staff(id string, filters ...string) *inbox {
 
 func (r *revocationRig) publish(c *brokertest.Client, p deliveryPath, from, n int) {
 	for i := range n {
-		m := packet.Publish{Topic: fmt.Sprint("secret/", p.name, "/", from+i), QoS: p.qos, Retain: p.retain, Payload: make([]byte, 1000)}
+		m := packet.Publish{Topic: fmt.Sprint(strings.TrimPrefix(r.root, certificates), p.name, "/", from+i), QoS: p.qos, Retain: p.retain, Payload: make([]byte, 1000)}
 		if code := c.Publish(m); code.IsError() {
 			r.t.Fatalf("%s: %v", m.Topic, code)
 		}
@@ -349,12 +386,22 @@ func (r *revocationRig) prepare(writer *brokertest.Client, p deliveryPath) *inbo
 		scenario.Quiesce()
 	}
 	if p.filter == "" {
-		p.filter = "secret/" + p.name + "/#"
+		p.filter = r.root + p.name + "/#"
+	}
+	if p.moved {
+		source := r.staff("source", p.filter).c
+		source.Close()
+		scenario.Quiesce()
+		r.publish(writer, p, 0, p.before)
 	}
 	if code := c.Subscribe(p.qos, p.filter)[0]; code.IsError() {
 		r.t.Fatalf("%s: %v", p.filter, code)
 	}
-	if !p.retain {
+	if p.moved {
+		if got := r.last.Broker.Admin("queue move client-id=source to=moved --yes" + strings.Replace(r.mountpoint, " ", " --", 1)); !strings.Contains(got, fmt.Sprint(p.before, " messages")) {
+			r.t.Fatal(got)
+		}
+	} else if !p.retain {
 		r.publish(writer, p, 0, p.before)
 	}
 	if p.unsubscribe {
@@ -378,10 +425,12 @@ func (r *revocationRig) deferTwo() {
 func (r *revocationRig) run(kind revocationKind, connected bool) {
 	t, writer, watcher := r.t, r.staff("writer").c, r.staff("watcher", "secret/deferred/+")
 	var kim []*inbox
-	for _, p := range deliveryPaths {
+	for _, p := range r.paths {
 		kim = append(kim, r.prepare(writer, p))
 	}
-	r.deferTwo()
+	if !kind.sparkplug {
+		r.deferTwo()
+	}
 	due := time.Now().Add(deferredAfter)
 	readAll(kim, false)
 	had := map[string]bool{}
@@ -404,22 +453,25 @@ func (r *revocationRig) run(kind revocationKind, connected bool) {
 			brokertest.Await[*packet.Auth](x.c)
 		}
 	}
-	for i, p := range deliveryPaths {
+	for i, p := range r.paths {
 		if x := kim[i]; x.c != nil {
 			x.c.TrySend(x.pending...)
 		}
 		r.publish(writer, p, p.before, p.after)
 	}
-	readAll(append(kim, member), true)
+	readAll(slices.Concat(kim, r.taken, []*inbox{member}), true)
 	r.reconnect(kim, member)
-	for i, p := range deliveryPaths {
+	for i, x := range r.taken {
+		maps.Copy(kim[i].topics, x.topics)
+	}
+	for i, p := range r.paths {
 		if !kind.stands && len(kim[i].topics) > 0 {
 			t.Errorf("%s: kim got %d messages after the revocation", p.name, len(kim[i].topics))
 		}
 	}
 	scenario.Sleep(time.Until(due))
 	readAll([]*inbox{watcher}, true)
-	if want := map[bool]int{true: 2}[kind.stands || kind.keepsDeferred]; len(watcher.topics) != want {
+	if want := map[bool]int{true: 2}[(kind.stands || kind.keepsDeferred) && !kind.sparkplug]; len(watcher.topics) != want {
 		t.Errorf("of the will and the delayed message, %v were published; want %d", watcher.topics, want)
 	}
 
@@ -427,13 +479,13 @@ func (r *revocationRig) run(kind revocationKind, connected bool) {
 		r.last.Broker.Admin(kind.undo)
 		r.reconnect(kim, member)
 	}
-	for i, p := range deliveryPaths {
+	for i, p := range r.paths {
 		if p.qos == mqtt.ExactlyOnce && !kind.endsSessions && kim[i].releases < int(p.window) {
 			t.Errorf("%d of %d handshakes were completed", kim[i].releases, p.window)
 		}
 		promised := p.shared || kind.stands && connected || p.qos > 0 && (kind.stands || kind.undo != "")
 		for n := range p.before + p.after {
-			if topic := fmt.Sprint("secret/", p.name, "/", n); promised && !had[topic] && !kim[i].topics[topic] && !member.topics[topic] {
+			if topic := fmt.Sprint(r.root, p.name, "/", n); promised && !had[topic] && !kim[i].topics[topic] && !member.topics[topic] {
 				t.Errorf("%s is lost", topic)
 				break
 			}
@@ -443,7 +495,7 @@ func (r *revocationRig) run(kind revocationKind, connected bool) {
 
 // reconnect has the clients of kim try to resume their sessions on all nodes, and reads what comes.
 func (r *revocationRig) reconnect(kim []*inbox, member *inbox) {
-	for i, p := range deliveryPaths {
+	for i, p := range r.paths {
 		if c, ack := r.nodes.Node(1 + i%r.size).TryConnect(loginAs(p.name, r.username, r.password)); ack != nil && !ack.Code.IsError() {
 			kim[i].c = c
 		}

@@ -63,6 +63,7 @@ type resource struct {
 	// use is what a client of another tenant must be able to do meanwhile, in addition to tenant.work. It may be nil.
 	use      func(beta *tenant) error
 	restart  bool // the data is stored, so the other tenant is tried after a restart too
+	newIDs   bool // the other tenant uses no client identifier twice
 	outside  bool // a flood that is repeated by a user of the default mountpoint
 	noTenant bool // this is that repetition
 	// patience limits one round of the other tenant's requests; 0 = only their own timeouts, for a machine that may be busy.
@@ -317,6 +318,33 @@ var resources = []resource{
 		c := x.client()
 		return refused(5000, func(i int) error { return c.publish(fmt.Sprint(i), noise[:500], false) }) && x.fills("script_kv")
 	}, set: []string{"script.kv_max_memory=1MB"}},
+	{name: "rules in auth_cache", script: `hooks = {auth_on_register = function(m)
+		local rules = {}
+		for i = 1, m.client_id:sub(1, 4) == "many" and 2000 or 1 do rules[i] = {pattern = i == 1 and "#" or "site/" .. i .. "/#"} end
+		auth_cache.insert(m.mountpoint, m.client_id, m.username, rules, rules)
+		return true
+	end}`, exhaust: func(x *tenant) bool {
+		return refused(500, func(i int) error { _, err := x.connect(packet.Connect{ClientID: fmt.Sprint("many", i)}); return err }) && x.fills("script_auth_cache")
+	}, set: []string{"plugins.lua.priority=1", "listener.tcp.acme.auth_plugins=lua", "listener.tcp.beta.auth_plugins=lua"}},
+	{name: "WebAssembly memory", start: growingModule, exhaust: func(x *tenant) bool {
+		c := x.client()
+		return refused(1000, func(int) error { return c.publish("grow", nil, false) }) && x.rises("hook_errors")
+	}},
+	{name: "automatic bans", newIDs: true, exhaust: func(x *tenant) bool {
+		errNotBanned := errors.New("not banned")
+		return refused(50_000, func(i int) error {
+			for range 5 {
+				c, err := x.connect(packet.Connect{ClientID: fmt.Sprintf("%0250d", i)})
+				if c.Conn != nil {
+					_ = c.Close()
+				}
+				if err != nil {
+					return nil
+				}
+			}
+			return errNotBanned
+		}) && x.fills("bans_automatic")
+	}, set: []string{"ban.flapping.max_connects=1", "max_client_id_size=256"}},
 	{name: "token grants", exhaust: func(x *tenant) bool {
 		var filters []string
 		for i := range 240 {
@@ -1330,6 +1358,7 @@ func (r resource) run(t *testing.T, minFree int64) {
 	}
 	d := e2etest.StartProcess(t, dir, set...)
 	acme, beta := newGreedy(t, d, "acme"), newTenant(t, d, "beta")
+	beta.newIDs = r.newIDs
 	var longest time.Duration
 	defer func() {
 		t.Logf("longest round of the other tenant: %v", longest.Round(time.Millisecond))
@@ -1457,6 +1486,7 @@ func compressed(payload []byte, padding int) []byte {
 
 // tenant is a user and the API key of a tenant.
 type tenant struct {
+	newIDs          bool // see resource
 	resumes         bool // its clients connect without Clean Start
 	t               *testing.T
 	broker          *e2etest.Process
@@ -1632,7 +1662,11 @@ func (x *tenant) echo(filter, topic string) error {
 
 // once calls f with a new persistent session, which replaces that of the last call.
 func (x *tenant) once(f func(peer) error) error {
-	c, err := x.connect(packet.Connect{ClientID: "once", SessionExpiry: 60})
+	login := packet.Connect{ClientID: "once", SessionExpiry: 60}
+	if x.newIDs {
+		login.ClientID, login.SessionExpiry = "", 1
+	}
+	c, err := x.connect(login)
 	if err != nil {
 		return err
 	}

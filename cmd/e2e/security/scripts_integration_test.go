@@ -21,6 +21,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/scripting/wasm/wasmtest"
 )
 
 // luaScripts writes scripts to a new directory, and returns the settings that load them.
@@ -30,6 +31,18 @@ func luaScripts(t *testing.T, sources ...string) []string {
 		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("s%d.lua", i)), []byte(source), 0o600); err != nil {
 			t.Fatal(err)
 		}
+	}
+	return []string{"plugins.lua=on", "script.script_dir=" + dir}
+}
+
+// growingModule returns the settings for a WebAssembly module that adds 2 MB to its memory for each topic of four bytes.
+func growingModule(t *testing.T) []string {
+	const topicLength = 4*8 + 4
+	ifEqual, growAndEnd := []byte{0x46, 0x04, 0x40}, []byte{0x40, 0, 0x1a, 0x0b}
+	body := slices.Concat(wasmtest.Load(topicLength), wasmtest.Const(4), ifEqual, wasmtest.Const(32), growAndEnd, wasmtest.Answer(0, 0))
+	module, dir := wasmtest.Module{Functions: []wasmtest.Function{wasmtest.Hook("auth_on_publish", body...)}}, t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "grow.wasm"), module.Bytes(), 0o600); err != nil {
+		t.Fatal(err)
 	}
 	return []string{"plugins.lua=on", "script.script_dir=" + dir}
 }
