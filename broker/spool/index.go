@@ -62,7 +62,7 @@ func (s *Schedule) toggleLocked(mountpoint string, number uint64) {
 
 // firstOfFewest returns the spans of the first page of the mountpoint with the fewest entries. It is nil while the indexes are incomplete, and if
 // that mountpoint has more than all others.
-func (s *Schedule) firstOfFewest() (list []span) {
+func (s *Schedule) firstOfFewest() []span {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var fewest *btree.BTreeG[uint64]
@@ -74,20 +74,27 @@ func (s *Schedule) firstOfFewest() (list []span) {
 	if !s.loaded || fewest == nil || 2*int64(fewest.Len()) > s.stats.Entries {
 		return nil
 	}
-	fewest.Ascend(func(number uint64) bool {
-		if n := len(list); n > 0 && list[n-1].through == number-1 {
+	return spansIn(fewest, 1, pageEntries, 0)
+}
+
+// spansIn returns ascending ranges above low for the first entries of an index. Each has at least perSpan of them, and with 1 no others.
+func spansIn(x *btree.BTreeG[uint64], perSpan, entries int, low uint64) (list []span) {
+	i := 0
+	x.Ascend(func(number uint64) bool {
+		if n := len(list); n > 0 && (i%perSpan > 0 || list[n-1].through == number-1) {
 			list[n-1].through = number
 		} else {
-			list = append(list, span{number - 1, number})
+			list = append(list, span{max(number-1, low), number})
 		}
-		return len(list) < pageEntries && list[len(list)-1].through-list[len(list)-1].after < pageEntries
+		i++
+		return i < entries
 	})
 	return list
 }
 
 // spansOf returns ascending ranges that include all entries of a mountpoint, or with "" of all mountpoints. Up to searchSpans
 // entries, they include no others.
-func (s *Schedule) spansOf(mountpoint string) (list []span) {
+func (s *Schedule) spansOf(mountpoint string) []span {
 	s.mu.Lock()
 	x, all, low := btreeOf(s.indexes[mountpoint]), mountpoint == "" || !s.loaded, s.low
 	if x != nil && !all {
@@ -99,15 +106,5 @@ func (s *Schedule) spansOf(mountpoint string) (list []span) {
 	} else if x == nil {
 		return nil
 	}
-	i, perSpan := 0, (x.Len()+searchSpans-1)/searchSpans
-	x.Ascend(func(number uint64) bool {
-		if n := len(list); n > 0 && (i%perSpan > 0 || list[n-1].through == number-1) {
-			list[n-1].through = number
-		} else {
-			list = append(list, span{max(number-1, low), number})
-		}
-		i++
-		return true
-	})
-	return list
+	return spansIn(x, (x.Len()+searchSpans-1)/searchSpans, x.Len(), low)
 }

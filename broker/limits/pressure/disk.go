@@ -178,14 +178,14 @@ func (w *Watch) sampleDisk() {
 func (w *Watch) classifyDisk() {
 	d := &w.space
 	left, need := d.left(), d.need.Load()
-	q := w.Quotas()
+	q := w.readQuotas()
 	snapshot, quotas := w.keptFromTenants(q)
 	d.forSnapshot.Store(snapshot)
 	d.forQuotas.Store(quotas)
 	w.setScarce(left < need+w.zone()+snapshot+quotas)
 	d.low.Store(left < need)
 	d.full.Store(left < need/2)
-	w.reportMargin(q)
+	w.reportShortage(q)
 }
 
 // SessionRoom returns how many bytes sessions may still take of 90 % of memory_limit. Above that, a hundredth remains for users that
@@ -235,14 +235,19 @@ func (w *Watch) ShortDiskFor(c Class) (free, minFree int64) {
 	if w == nil || !w.space.scarce.Load() || w.space.reserve.Load() == 0 {
 		return 0, 0
 	}
-	zone, room := w.zone(), w.space.left()-w.MinDisk()
-	if c != NoTenant {
-		room = w.withoutQuotas(c, deduct(room, w.space.forSnapshot.Load(), zone/2))
+	if zone, room := w.zone(), w.roomFor(c); room < zone {
+		return zone + room, zone
 	}
-	if room >= zone {
-		return 0, 0
+	return 0, 0
+}
+
+// roomFor returns the bytes above min_free_disk that a class may use.
+func (w *Watch) roomFor(c Class) int64 {
+	room := w.space.left() - w.MinDisk()
+	if c == NoTenant {
+		return room
 	}
-	return zone + room, zone
+	return w.withoutQuotas(c, deduct(room, w.space.forSnapshot.Load(), w.zone()/2))
 }
 
 // SpareDisk samples the disk, and returns the bytes that can be written before space is short for tenants with a quota. It may be negative.

@@ -233,9 +233,10 @@ func TestShortDisk_Alarm(t *testing.T) {
 		{Quotas{}, 101 * gb, false},
 		{Quotas{}, gb + 1, false},
 		{Quotas{2, 2, 0}, gb * 3 / 2, true},
-		{Quotas{2, 2, 0}, 2*gb - 1, true},
+		{Quotas{2, 2, 0}, 2 * gb, true},
+		{Quotas{2, 2, 0}, gb * 9 / 4, false},
 		{Quotas{2, 2, 0}, 2 * gb, false},
-		{Quotas{2, 2, 0}, 2*gb - 1, false},
+		{Quotas{2, 2, 0}, 2*gb - 1, true},
 		{Quotas{2, 1, 40 * gb}, 42 * gb, true},
 		{Quotas{2, 0, 40 * gb}, 42 * gb, false},
 	} {

@@ -30,12 +30,11 @@ func (w *Watch) SetQuotas(f func() Quotas) {
 	}
 }
 
-// Quotas returns the result of the function of SetQuotas. w may be nil.
-func (w *Watch) Quotas() Quotas {
-	if w == nil || w.space.quotas.Load() == nil {
-		return Quotas{}
+func (w *Watch) readQuotas() Quotas {
+	if f := w.space.quotas.Load(); f != nil {
+		return (*f)()
 	}
-	return (*w.space.quotas.Load())()
+	return Quotas{}
 }
 
 // SetReplicas records the number of stores on this machine that have replicas elsewhere, and the bytes that a snapshot may still need.
@@ -74,9 +73,9 @@ func (w *Watch) keptFromTenants(q Quotas) (snapshot, quotas int64) {
 	return w.space.snapshot.Load(), quotas
 }
 
-// reportMargin raises or clears alarm.DiskShort. The margin keeps the disk above min_free_disk, so alarm.DiskLow does not come
-// however many publishers of tenants are refused.
-func (w *Watch) reportMargin(q Quotas) {
+// reportShortage raises or clears alarm.DiskShort. A large tenant is refused as soon as shares apply, so the disk may never reach
+// alarm.DiskLow.
+func (w *Watch) reportShortage(q Quotas) {
 	class, who := HasQuota, "tenants"
 	if q.Without > 0 {
 		class = NoQuota
@@ -84,13 +83,16 @@ func (w *Watch) reportMargin(q Quotas) {
 	if q.Without > 0 && q.Total > 0 {
 		who = fmt.Sprintf("tenants without max_queued_bytes, who must leave %d MB to the others", w.space.forQuotas.Load()>>20)
 	}
-	switch free, minFree := w.ShortDiskFor(class); {
-	case q.Tenants == 0 || minFree == 0:
+	switch zone, room := w.zone(), w.roomFor(class); {
+	case q.Tenants == 0 || w.space.reserve.Load() == 0 || room >= zone+zone/4:
 		w.alarms.Clear(alarm.DiskShort, w.dir)
-	case free <= minFree+minFree/2:
-		w.alarms.Raise(alarm.DiskShort, w.dir, "only the margin above min_free_disk is left for "+who+"; those that store much are refused")
+	case room < zone:
+		w.alarms.Raise(alarm.DiskShort, w.dir, fmt.Sprintf("less than %d MB above min_free_disk is left for %s; those that store much are refused", zone>>20, who))
 	}
 }
+
+// lowerMargin is the divisor of Watch.zone for the lower half of the margin.
+const lowerMargin = 4
 
 // withoutQuotas returns what a class gets of so much room above min_free_disk. The lower half of the margin remains, so that a
 // reservation never stops a tenant that stores little.
@@ -98,7 +100,7 @@ func (w *Watch) withoutQuotas(c Class, room int64) int64 {
 	if c != NoQuota {
 		return room
 	}
-	return deduct(room, w.space.forQuotas.Load(), w.zone()/4)
+	return deduct(room, w.space.forQuotas.Load(), w.zone()/lowerMargin)
 }
 
 // deduct subtracts n from room, as far as floor remains.
@@ -107,7 +109,7 @@ func deduct(room, n, floor int64) int64 { return min(room, max(room-n, floor)) }
 // Replaceable returns how many bytes of one kind a tenant may hold and still replace, if it lacks only reserved space. Two kinds of that size fit
 // beside the reservation even if nothing is compressed or shared. It is 0 if the lower half of the margin is reached without the reservation.
 func (w *Watch) Replaceable() int64 {
-	if free, minFree := w.ShortDiskFor(HasQuota); w == nil || minFree > 0 && free <= minFree+minFree/4 {
+	if w == nil || w.roomFor(HasQuota) <= w.zone()/lowerMargin {
 		return 0
 	}
 	return max(0, w.DiskSize()-w.MinDisk()-w.space.forQuotas.Load()) / w.copies() / 2
