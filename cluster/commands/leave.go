@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/internal/local"
@@ -240,10 +241,29 @@ func (c *Commands) mayDepart(ctx context.Context, kill bool) error {
 // spoolPatience is how long the spools of a leaving node wait for its sessions. One tenant can prolong that until the timeout.
 const spoolPatience = 2 * time.Second
 
+// moveEarly moves what the spools have from spoolPatience on, whatever step of the leave is slow. Another move must hold turn. The
+// caller calls end.
+func (c *Commands) moveEarly(ctx context.Context, turn tenancy.Semaphore) (end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var moving sync.WaitGroup
+	moving.Go(func() {
+		for wait := spoolPatience; c.Node.Sleep(ctx, wait); wait = pause {
+			turn.Lock()
+			c.spools.MoveEarly(ctx)
+			turn.Unlock()
+		}
+	})
+	return func() {
+		cancel()
+		moving.Wait()
+	}
+}
+
 // empty returns once the other nodes have all sessions, messages and spools of this one, and send it no more.
 func (c *Commands) empty(ctx context.Context, force bool) error {
 	n := c.Node
-	began, all := time.Now(), n.Registry.Len()
+	began, all, turn := time.Now(), n.Registry.Len(), make(tenancy.Semaphore, 1)
+	defer c.moveEarly(ctx, turn)()
 	for round, unmoved := 0, ""; ; round++ {
 		var names []string
 		n.Registry.WithdrawCleanMembers()
@@ -257,9 +277,6 @@ func (c *Commands) empty(ctx context.Context, force bool) error {
 		c.Recovery.Reassign(ctx, names, round)
 		c.Recovery.PassOrphans(ctx)
 		why := c.unfinished()
-		if why != "" && time.Since(began) > spoolPatience {
-			c.spools.MoveEarly(ctx)
-		}
 		if why == "" {
 			c.Members.Seal() // not earlier, because plugins may publish while the clients go
 			why = c.flush(ctx, force)
@@ -268,7 +285,10 @@ func (c *Commands) empty(ctx context.Context, force bool) error {
 			why = c.unfinished()
 		}
 		if why == "" { // last, because the wills of its clients may still have been appended
-			if why = c.spools.Move(ctx); why == "" || unmoved == "" || ctx.Err() == nil {
+			turn.Lock()
+			why = c.spools.Move(ctx)
+			turn.Unlock()
+			if why == "" || unmoved == "" || ctx.Err() == nil {
 				unmoved = why
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/delayed"
@@ -345,6 +346,35 @@ func TestDelayed_DoesNotWaitForAHeldUpLeave(t *testing.T) {
 		x.Node(4).Kill()
 		began := time.Now()
 		pub.Publish(packet.Publish{Topic: "b", QoS: mqtt.AtLeastOnce}) // it waits for node 4
+		pub.Publish(packet.Publish{Topic: "$delayed/5/a", Payload: []byte("x"), QoS: mqtt.AtLeastOnce})
+		left := make(chan error, 1)
+		go func() { left <- x.Node(3).Leave() }()
+		if m, took := c.Take(), time.Since(began); m.Topic != "a" || took > 6*time.Second {
+			t.Errorf("%+v after %v", m, took)
+		}
+		if <-left == nil {
+			t.Error("nothing has held up the leave")
+		}
+	})
+}
+
+// TestDelayed_DoesNotWaitForAMigration: a session does not migrate before its will, which waits for its tenant's turn.
+func TestDelayed_DoesNotWaitForAMigration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _ := openWithSink(t, 3, clustertest.Options{Set: []string{"listener.tcp.default.mountpoint=acme"}})
+		for i := range 3 {
+			x.Node(i + 1).Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+		}
+		c, pub := scenario.ConnectPair(x, 2, 3)
+		login := scenario.Persistent("device")
+		login.Will = &packet.Will{Topic: "will", QoS: mqtt.AtLeastOnce}
+		device, _ := x.Node(3).Connect(login)
+		for i := range 100 { // so many that the will is queued
+			device.Subscribe(mqtt.AtLeastOnce, fmt.Sprintf("$share/%d/will", i))
+		}
+		costly, began := make(chan struct{}), time.Now()
+		defer close(costly)
+		x.Node(3).Tenants.Of("acme").Wills.Go(func() { <-costly })
 		pub.Publish(packet.Publish{Topic: "$delayed/5/a", Payload: []byte("x"), QoS: mqtt.AtLeastOnce})
 		left := make(chan error, 1)
 		go func() { left <- x.Node(3).Leave() }()
