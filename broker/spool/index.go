@@ -1,9 +1,7 @@
 package spool
 
 import (
-	"maps"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/google/btree"
@@ -60,21 +58,20 @@ func (s *Schedule) toggleLocked(mountpoint string, number uint64) {
 	}
 }
 
-// firstOfFewest returns the spans of the first page of the mountpoint with the fewest entries. It is nil while the indexes are incomplete, and if
-// that mountpoint has more than all others.
-func (s *Schedule) firstOfFewest() []span {
+// firstOfNext returns the mountpoint with an index that follows another one in alphabetical order, and the spans of its first page. After the last
+// one, and while the indexes are incomplete, it returns "" and nil.
+func (s *Schedule) firstOfNext(previous string) (next string, first []span) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var fewest *btree.BTreeG[uint64]
-	for _, mountpoint := range slices.Sorted(maps.Keys(s.indexes)) {
-		if x := btreeOf(s.indexes[mountpoint]); fewest == nil || x.Len() < fewest.Len() {
-			fewest = x
+	for mountpoint := range s.indexes {
+		if s.loaded && mountpoint > previous && (next == "" || mountpoint < next) {
+			next = mountpoint
 		}
 	}
-	if !s.loaded || fewest == nil || 2*int64(fewest.Len()) > s.stats.Entries {
-		return nil
+	if next == "" {
+		return "", nil
 	}
-	return spansIn(fewest, 1, pageEntries, 0)
+	return next, spansIn(btreeOf(s.indexes[next]), 1, pageEntries, s.low)
 }
 
 // spansIn returns ascending ranges above low for the first entries of an index. Each has at least perSpan of them, and with 1 no others.

@@ -190,11 +190,31 @@ func TestMove_FewOvertakeManyDelayed(t *testing.T) {
 		order, moved[mountpoint] = append(order, mountpoint), moved[mountpoint]+len(p.Entries)
 		check(set.Delivered(p))
 	}
-	if !slices.Equal(order[:3], []string{"beta", "", "acme"}) || moved["acme"] != 5*pageEntries || moved["beta"] != 3 {
+	if !slices.Equal(order[:3], []string{"acme", "", "beta"}) || moved["acme"] != 5*pageEntries || moved["beta"] != 3 {
 		t.Errorf("moved %v in the order %q", moved, order)
 	}
 	if left := s.memory.Used(); left != 0 {
 		t.Errorf("%d bytes of the indexes are still charged", left)
+	}
+}
+
+// TestMove_ManySmallDelayedOvertakeLarge: nor do a few large ones.
+func TestMove_ManySmallDelayedOvertakeLarge(t *testing.T) {
+	set, _ := open(t, newDisk(), Config{})
+	s := must(set.ConfigureSchedule(ScheduleConfig{Name: "delayed", Prefix: "$d/",
+		Due: func(now time.Time, _ string) (time.Time, error) { return now.Add(time.Hour), nil }}, func(*mqtt.Message) error { return nil }))
+	var b store.Batch
+	for i := range 100 {
+		m := &mqtt.Message{Mountpoint: "beta", Topic: "$d/1/a"}
+		if i < 5 {
+			m.Mountpoint, m.Payload = "acme", make([]byte, pageBytes)
+		}
+		s.Record(time.Now(), packet.Single(m), true, &b)
+	}
+	check(set.commit(&b))
+	check(set.Delivered(must(set.Export(Address{To: 2}))))
+	if p := must(set.Export(Address{To: 2})); len(p.Entries) != 95 {
+		t.Errorf("the second parcel has %d entries of %s", len(p.Entries), p.Entries[0].Message.Mountpoint)
 	}
 }
 

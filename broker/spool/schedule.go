@@ -45,9 +45,9 @@ type Schedule struct {
 
 	// releasing is held from the choice of entries to remove until the result of the commit. Those that remove the entries
 	// of one mountpoint share it, and hold its slot in mountpoints. queue.removing only serializes head.
-	releasing      sync.RWMutex
-	mountpoints    fair.Slots
-	exportedFewest bool // see export; guarded by releasing
+	releasing   sync.RWMutex
+	mountpoints fair.Slots
+	exported    string // the mountpoint that had the last turn in export; guarded by releasing
 
 	config   ScheduleConfig
 	counter  uint32
@@ -408,17 +408,14 @@ func (s *Schedule) Purge(ctx context.Context) (int, error) {
 	return s.Delete(ctx, "", func(*Entry) bool { return true })
 }
 
-// export implements movable. The first entries of all take turns with those of the mountpoint that has the fewest, so that a large
-// one does not make the others late.
+// export implements movable. Named mountpoints take turns with each other and with the first entries of all, so that a large one does not
+// make the others late.
 func (s *Schedule) export(f func([]Entry, *store.Batch)) (int, error) {
 	s.releasing.Lock()
 	defer s.releasing.Unlock()
-	var list []Entry
-	var err error
-	s.exportedFewest = !s.exportedFewest
-	if s.exportedFewest {
-		list, _, _, err = s.pageOf(s.firstOfFewest())
-	}
+	var first []span
+	s.exported, first = s.firstOfNext(s.exported)
+	list, _, _, err := s.pageOf(first)
 	if len(list) == 0 && err == nil {
 		list, err = s.head(pageEntries)
 	}
