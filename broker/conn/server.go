@@ -304,26 +304,29 @@ func (s *Server) inject(now time.Time, info *hook.Client, m *mqtt.Message, will 
 	return deliveries
 }
 
-// route routes a message of Inject. The caller submits b and then calls flush.
+// route routes a message of Inject. The caller submits b and then calls flush once.
 func (s *Server) route(now time.Time, info *hook.Client, m *mqtt.Message, will *mqtt.Will,
 	b *store.Batch) (deliveries int, flush func()) {
-	routed, publish := router.Batch{Store: *b, NoAck: true}, s.Router.Publish
+	if will != nil && !s.Redeem(m) {
+		return 0, func() {}
+	}
+	routed, publish := router.BorrowBatch(), s.Router.Publish
+	routed.Store, routed.NoAck = *b, true
 	if will != nil {
-		if !s.Redeem(m) {
-			return 0, func() {}
-		}
-		s.LimitFanout(m, &routed)
+		s.LimitFanout(m, routed)
 		m, publish = s.Router.AmendWill(now, m), s.Router.PublishViaHandoff
 		routed.Stamp = router.Stamp{Clock: will.Clock, Will: true}
 	}
 	traced := s.Spans.Start(now, m)
 	traced.Authorized(&routed.Store)
-	deliveries = publish(now, m, &routed)
+	deliveries = publish(now, m, routed)
+	s.Pressure.AddReceived(m.Size() + deliveries*deliveryBytes) // no input has told of it
 	traced.Routed(deliveries, &routed.Store)
 	traced.End()
 	*b = routed.Store
 	return deliveries, func() {
 		routed.Flush(now, s.Router)
+		routed.Release()
 		if info != nil {
 			s.onPublish(s.Chain(), &hook.Publish{Client: info, Message: m, Will: will != nil})
 		}
@@ -333,7 +336,6 @@ func (s *Server) route(now time.Time, info *hook.Client, m *mqtt.Message, will *
 // RouteEvent routes a message about a client like a will, but without a permit. clock is mqtt.Will.Clock. The caller submits b
 // and then calls flush.
 func (s *Server) RouteEvent(now time.Time, m *mqtt.Message, clock uint64, b *store.Batch) (deliveries int, flush func()) {
-	s.Pressure.AddReceived(m.Size())
 	return s.route(now, nil, m, &mqtt.Will{Clock: clock}, b)
 }
 

@@ -30,7 +30,9 @@ func (s *Server) unlessWillWaits(key mqtt.SessionKey, m *mqtt.Message, publish f
 		if a.Overcommitted(-tenancy.MaxCommitLoad) {
 			limit = costlyWill
 		}
-		if a == nil || s.Router.Candidates(m, new(router.Batch)) < limit {
+		matches := router.BorrowBatch()
+		defer matches.Release()
+		if a == nil || s.Router.Candidates(m, matches) < limit {
 			publish()
 		}
 	})

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
@@ -44,6 +45,19 @@ type Batch struct {
 	policy *Policy // of the publisher, nil = the router's
 	// onDelivery, if set, is called for each delivery instead of making it (dry run, PublishViaHandoff).
 	onDelivery func(Subscriber, mqtt.Delivery)
+}
+
+var batches = sync.Pool{New: func() any { return new(Batch) }}
+
+// BorrowBatch returns an empty batch for a caller without one of its own. Its lists may have room already, which saves garbage
+// in proportion to the receivers. The caller calls Release.
+func BorrowBatch() *Batch { return batches.Get().(*Batch) }
+
+// Release ends the use of a batch of BorrowBatch. It must have been flushed, unless nothing was routed.
+func (b *Batch) Release() {
+	b.result.Reset()
+	*b = Batch{result: b.result, flushList: b.flushList}
+	batches.Put(b)
 }
 
 // Shrink frees the memory that the batch keeps for its next messages, which grows with the receivers of earlier ones. It must

@@ -1092,6 +1092,15 @@ var floods = []resource{
 		return c.subscribe(fmt.Sprintf("$share/%060000d/t", 0)) != nil &&
 			timetest.Until(time.Minute, func() bool { return x.counted("queue_message_in") >= 20*40 })
 	}},
+	{name: "wills for many receivers at a start", restart: true, exhaust: func(x *tenant) bool {
+		return !refused(3000, func(int) error {
+			c, err := x.connect(packet.Connect{SessionExpiry: 3600, Will: &packet.Will{Topic: "will", QoS: 1}})
+			if err != nil {
+				return err
+			}
+			return c.subscribe("will")
+		})
+	}},
 	{name: "share groups with a backlog", outside: true, exhaust: func(x *tenant) bool {
 		var filters []string
 		for i := range 1900 { // about as many as a tenant's session may have
