@@ -25,7 +25,7 @@ const (
 	readTimeout     = 30 * time.Second
 	writeTimeout    = 5 * time.Minute // for sending the response; the command itself may take longer
 	idleTimeout     = time.Minute
-	shutdownTimeout = 5 * time.Second
+	shutdownTimeout = 2 * time.Second // any client can make a stop wait this long
 	maxHeaderBytes  = 16 << 10
 	maxHeaderFields = 200 // each takes far more memory than its bytes on the wire
 )
@@ -76,7 +76,7 @@ func protect(r *http.Request) {
 }
 
 // Serve serves requests on ln until ctx ends, and closes ln. It then ends streams, gives other
-// requests 5 s to complete (but see Hold), and returns nil. An error means that accepting connections
+// requests 2 s to complete (but see Hold), and returns nil. An error means that accepting connections
 // failed. ln may be a Unix socket or a TLS listener. Panics of h are logged to logger.
 func Serve(ctx context.Context, ln net.Listener, h http.Handler, logger *slog.Logger) error {
 	var holds atomic.Int32
