@@ -139,38 +139,59 @@ func (s *Set) Export(a Address) (*Parcel, error) {
 	return nil, nil
 }
 
+// turns orders the queues for ExportQueues. Their services are paused, so none may wait for the backlog of another. Mountpoints take
+// turns, and within each its spools do. A Schedule counts as a mountpoint. The zero value is ready.
+type turns struct {
+	count int
+	last  map[any]int // the count at the last turn of a Queue, or of its party
+}
+
+// party returns the mountpoint of a queue, or the queue itself if it has none.
+func party(q Queue) any {
+	if x, is := q.(*Spool); is {
+		if mountpoint := x.mountpoint.Load(); mountpoint != nil {
+			return *mountpoint
+		}
+	}
+	return q
+}
+
+// order sorts queues by how long they have waited. Dead letters come last, because nobody waits for them.
+func (t *turns) order(all []Queue) []Queue {
+	dead := func(q Queue) int {
+		if x, is := q.(*Spool); is && x.DeadLetters() == nil {
+			return 1
+		}
+		return 0
+	}
+	return slices.SortedStableFunc(slices.Values(all), func(a, b Queue) int {
+		return cmp.Or(dead(a)-dead(b), t.last[party(a)]-t.last[party(b)], t.last[a]-t.last[b])
+	})
+}
+
+func (t *turns) taken(q Queue) {
+	if t.last == nil {
+		t.last = map[any]int{}
+	}
+	t.count++
+	t.last[q], t.last[party(q)] = t.count, t.count
+}
+
 // ExportQueues is Export without the logs.
 func (s *Set) ExportQueues(a Address) (*Parcel, error) {
 	s.moving.Lock()
 	defer s.moving.Unlock()
-	all, sizes := s.All(), map[Queue]int64{}
-	for _, q := range all {
-		sizes[q] = q.Stats().Bytes
-		if s.largestFirst {
-			sizes[q] = -sizes[q]
+	for _, q := range s.turns.order(s.All()) {
+		kind := byte(kindSpool)
+		if _, is := q.(*Schedule); is {
+			kind = kindSchedule
 		}
-		if x, is := q.(*Spool); is && x.DeadLetters() == nil { // nobody waits for dead letters
-			sizes[q] = math.MaxInt64
-		}
-	}
-	// The smallest and the largest take turns, so that neither a backlog nor a busy spool holds up the others.
-	all = slices.SortedStableFunc(slices.Values(all), func(a, b Queue) int { return cmp.Compare(sizes[a], sizes[b]) })
-	kinds := []byte{kindSchedule, kindSpool} // they take turns too
-	if s.spoolsFirst {
-		slices.Reverse(kinds)
-	}
-	for _, kind := range kinds {
-		for _, q := range all {
-			if _, is := q.(*Schedule); is != (kind == kindSchedule) {
-				continue
-			}
-			if p, err := s.export(a, target(kind, q.Name()), q.export); p != nil || err != nil {
-				s.spoolsFirst = kind == kindSchedule
-				s.largestFirst = s.largestFirst != (kind == kindSpool)
-				return p, err
-			}
+		if p, err := s.export(a, target(kind, q.Name()), q.export); p != nil || err != nil {
+			s.turns.taken(q)
+			return p, err
 		}
 	}
+	s.turns = turns{}
 	return nil, nil
 }
 

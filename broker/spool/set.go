@@ -50,8 +50,8 @@ type Set struct {
 	closed  atomic.Bool
 	scans   fair.Slots // see queue.scanInTurn
 
-	moving                    sync.Mutex // held while entries are taken from or given to another node
-	largestFirst, spoolsFirst bool       // the order of the next ExportQueues; guarded by moving
+	moving sync.Mutex // held while entries are taken from or given to another node
+	turns  turns      // guarded by moving
 
 	mu      sync.Mutex
 	queues  map[string]Queue

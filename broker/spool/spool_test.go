@@ -476,3 +476,21 @@ func TestSchedule_KeepsWhatItHasAccepted(t *testing.T) {
 		t.Errorf("commit: %v, %+v; the next message: %v", err, s.Stats(), s.Refuses(m))
 	}
 }
+
+// TestMove_MountpointsTakeTurns: whatever the number and sizes of a tenant's spools, another tenant waits for one parcel.
+func TestMove_MountpointsTakeTurns(t *testing.T) {
+	set := must(Open(newDisk(), new(ledger.Ledger), "node", func() {}))
+	defer set.Close()
+	for name, entries := range map[string]int{"acme.huge": 3 * pageEntries, "acme.large": 2 * pageEntries, "acme.tiny": 1, "beta.jobs": 30, "beta.sink": 30} {
+		fill(must(set.Configure(&Config{Name: name, Mountpoint: name[:4]})), entries, 1)
+	}
+	var order []string
+	for range 5 {
+		p := must(set.Export(Address{To: 2}))
+		order = append(order, p.Target.Name())
+		check(set.Delivered(p))
+	}
+	if want := []string{"acme.huge", "beta.jobs", "acme.large", "beta.sink", "acme.tiny"}; !slices.Equal(order, want) {
+		t.Errorf("got %q", order)
+	}
+}
