@@ -387,6 +387,10 @@ func (c *Chain) AuthOnRegister(ctx context.Context, r *Register) (final Verdict,
 
 // AuthOnPublish decides whether a message may be published. Without a permission it is refused. The result has the
 // changes of all plugins.
+//
+// It is not inlined, because in another package its Answers would move to the heap. Only a build with a profile would do that.
+//
+//go:noinline
 func (c *Chain) AuthOnPublish(ctx context.Context, q *Publish) (Verdict, *PublishResult) {
 	if c == nil {
 		return noPlugin, nil
