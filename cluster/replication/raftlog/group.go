@@ -33,6 +33,7 @@ type group struct {
 	contacts   map[uint64]contact
 	applying   []*pb.Message  // entries that the state machine has been given and not confirmed, in order
 	pull       *pull          // the snapshot that arrives; nil = none
+	postponed  *pb.Message    // the announcement of a snapshot that waits for that of another group
 	asked      map[uint64]int // by replica: when it last asked for a part of a snapshot
 	wanted     []Replica      // the replicas that the group is to have; none = those it has
 	suspended  bool           // this replica takes no entries while it follows
@@ -190,7 +191,7 @@ func (g *group) tick() {
 // idle reports whether nothing is due before the next beat, unless there is an input.
 func (g *group) idle() bool {
 	switch {
-	case g.leader == 0 || g.pull != nil || len(g.asked) > 0:
+	case g.leader == 0 || g.pull != nil || g.postponed != nil || len(g.asked) > 0:
 		return false
 	case g.leads:
 		return g.leaderIdle()

@@ -375,6 +375,29 @@ func (w *world) restoring(t *testing.T) *machine {
 	return m
 }
 
+// TestSnapshot_OneAtATime: each needs disk space beside the state that it replaces.
+func TestSnapshot_OneAtATime(t *testing.T) {
+	w := steady(t)
+	w.simulate(4000)
+	m := w.follower()
+	w.stop(m, false, false)
+	w.simulate(40000)
+	w.start(m, false)
+	pulled := map[*group]bool{}
+	w.until(t, "three copies", 2000, func() bool {
+		n := 0
+		for _, g := range m.groups {
+			if g.pull != nil {
+				n, pulled[g] = n+1, true
+			}
+		}
+		if n > 1 {
+			t.Fatalf("%d snapshots are arriving", n)
+		}
+		return w.whole() && len(pulled) > 1
+	})
+}
+
 // TestSnapshot_Slow: a snapshot goes on after the state machine has worked with one part of it for long.
 func TestSnapshot_Slow(t *testing.T) {
 	w := steady(t)
