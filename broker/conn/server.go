@@ -320,7 +320,7 @@ func (s *Server) route(now time.Time, info *hook.Client, m *mqtt.Message, will *
 	traced := s.Spans.Start(now, m)
 	traced.Authorized(&routed.Store)
 	deliveries = publish(now, m, routed)
-	s.Pressure.AddReceived(m.Size() + deliveries*deliveryBytes) // no input has told of it
+	s.Pressure.AddReceived(m.Size() + (len(routed.Store.Ops)-len(b.Ops))*deliveryBytes) // no input has told of it
 	traced.Routed(deliveries, &routed.Store)
 	traced.End()
 	*b = routed.Store

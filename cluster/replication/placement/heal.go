@@ -118,6 +118,7 @@ func (m *Machine) openLog() (*raftlog.Log, error) {
 	c, dir := &m.config, m.config.dir(theLog)
 	o := raftlog.Options{Self: c.Self.ID, Send: m.send, FailoverAfter: c.FailoverAfter, Failed: m.logFailed,
 		Short:     func() bool { _, minFree := c.Disk.ShortDisk(); return minFree > 0 },
+		Crowded:   func() bool { return !m.roomy.Load() },
 		NearlyLow: func() bool { return nearlyLow(c.Disk) },
 		Low:       c.Disk.LowDisk, Log: c.Log, FS: c.Store.FS, CacheBytes: c.Store.CacheBytes, MemTables: c.Store.MemTables}
 	m.resume(theLog)

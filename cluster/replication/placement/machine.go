@@ -105,6 +105,7 @@ type Machine struct {
 	failed     atomic.Bool            // Config.Failed was called
 	forgotten  atomic.Bool            // see checkForgotten
 	replicated atomic.Bool            // the store of this machine's node has voters on other machines
+	roomy      atomic.Bool            // the disk has room for the snapshots of all replicas at once
 
 	mu       sync.Mutex                        // guards the fields below
 	replicas map[membership.Node]*localReplica // on this machine, by node

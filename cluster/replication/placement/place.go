@@ -86,7 +86,7 @@ func (m *Machine) place() {
 	}
 	left, disks := len(machines(members, m.config.Self.ID, 1)) == 0, m.disks()
 	m.shortages.update(time.Now(), disks)
-	m.config.Disk.SetReplicas(m.replicatedStores())
+	m.measureReplicas()
 	for _, node := range m.nodes() {
 		wanted := m.wanted(node)
 		status, ok := m.Status(node)

@@ -39,17 +39,19 @@ func nearlyLow(w *pressure.Watch) bool {
 	return free < minFree+minFree/4
 }
 
-// replicatedStores returns the number of local replicas that may need a snapshot, and the bytes of the largest minus those of the
-// snapshots that are arriving.
-func (m *Machine) replicatedStores() (n int, snapshot int64) {
-	var largest, arrived int64
+// measureReplicas looks at the local replicas that may need a snapshot. Tenants must leave room for the largest, minus the snapshots
+// that are arriving. It also sets Machine.roomy.
+func (m *Machine) measureReplicas() {
+	var largest, sum, arrived int64
+	n, w := 0, m.config.Disk
 	for _, node := range m.nodes() {
 		if len(m.wanted(node)) > 1 {
 			size, received := m.local(node).replica.SnapshotSize()
-			n, largest, arrived = n+1, max(largest, size), arrived+received
+			n, largest, sum, arrived = n+1, max(largest, size), sum+size, arrived+received
 		}
 	}
-	return n, max(0, largest-arrived)
+	w.SetReplicas(n, max(0, largest-arrived))
+	m.roomy.Store(w == nil || w.FreeDisk()-w.MinDisk() > 2*sum) // a snapshot may be larger than the state that it replaces
 }
 
 // disks are those of all machines, as this one knows them at a moment.

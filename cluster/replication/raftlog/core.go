@@ -33,6 +33,7 @@ type core struct {
 	low       bool                    // the disk has little space
 	short     bool                    // see Options.Short
 	nearlyLow bool                    // see Options.NearlyLow
+	crowded   bool                    // see Options.Crowded
 	refused   map[membership.Node]int // tick of the first refused connection since the last frame
 	after     []response              // to be delivered once this turn's writes are on disk
 	out       output

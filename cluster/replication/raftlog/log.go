@@ -43,6 +43,9 @@ type Options struct {
 	// NearlyLow reports whether a Short disk is about to be Low, or beyond. The logs then keep no more for replicas that are catching
 	// up than for those that are away. It must not block. nil = never.
 	NearlyLow func() bool
+	// Crowded reports whether the disk may lack room for the snapshots of all groups at once. Replicas that have an older state then
+	// receive them one at a time. It must not block. nil = never.
+	Crowded func() bool
 	// Failed, if set, is called once if the disk or a state machine has failed. This machine then
 	// neither votes nor appends. A damaged state machine stops only its replica: see Status.Stopped.
 	// Failed must not wait for Log.Close or Group.Drop.
@@ -100,6 +103,7 @@ func (k *clock) advance(now time.Time, c *core, o *Options) {
 	for ; k.planned > 0 && !now.Before(k.next); k.planned-- {
 		c.short = o.Short != nil && o.Short()
 		c.nearlyLow = o.NearlyLow != nil && o.NearlyLow()
+		c.crowded = o.Crowded != nil && o.Crowded()
 		c.tick(o.Low())
 		k.next = k.next.Add(tick)
 	}

@@ -375,7 +375,7 @@ func (w *world) restoring(t *testing.T) *machine {
 	return m
 }
 
-// TestSnapshot_OneAtATime: each needs disk space beside the state that it replaces.
+// TestSnapshot_OneAtATime: each needs space beside the state that it replaces, which a crowded disk has only once.
 func TestSnapshot_OneAtATime(t *testing.T) {
 	w := steady(t)
 	w.simulate(4000)
@@ -383,6 +383,7 @@ func TestSnapshot_OneAtATime(t *testing.T) {
 	w.stop(m, false, false)
 	w.simulate(40000)
 	w.start(m, false)
+	m.core.crowded = true
 	pulled := map[*group]bool{}
 	w.until(t, "three copies", 2000, func() bool {
 		n := 0

@@ -46,7 +46,7 @@ func (g *group) stepSnapshot(m *pb.Message) {
 	case m.GetSnapshot().GetMetadata().GetIndex() <= g.at.index:
 		_ = g.node.Step(m) // raft answers how far this replica is
 	case g.core.low || g.suspended: // the leader announces it again
-	case g.at.index > 0 && g.core.replacesState():
+	case g.at.index > 0 && g.core.lacksRoomForSnapshot():
 		g.postponed = m
 	default:
 		g.pull, g.postponed = &pull{announced: m, part: 1, last: g.core.now}, nil
@@ -54,9 +54,9 @@ func (g *group) stepSnapshot(m *pb.Message) {
 	}
 }
 
-// replacesState reports whether a group receives a snapshot beside an older state. The disk is sure to have room only for one of these.
-func (c *core) replacesState() bool {
-	return slices.ContainsFunc(c.groups, func(g *group) bool { return g.pull != nil && g.at.index > 0 })
+// lacksRoomForSnapshot reports whether the disk is crowded, and a group receives a snapshot beside its older state already.
+func (c *core) lacksRoomForSnapshot() bool {
+	return c.crowded && slices.ContainsFunc(c.groups, func(g *group) bool { return g.pull != nil && g.at.index > 0 })
 }
 
 // ask requests a part. With 0 it asks the other replica to wait.
@@ -146,9 +146,9 @@ func (g *group) tickSnapshots() {
 			g.core.out.jobs = append(g.core.out.jobs, job{g: g, read: &part{replica: id}})
 		}
 	}
-	if m := g.postponed; m != nil && !g.core.replacesState() {
+	if m := g.postponed; m != nil && !g.core.lacksRoomForSnapshot() {
 		g.postponed = nil
-		g.stepSnapshot(m) // as if the network had delayed it
+		g.step(m) // as if the network had delayed it
 	}
 	switch p := g.pull; {
 	case p == nil:
