@@ -225,12 +225,13 @@ func TestTLS_TinyRecordsTakeTurns(t *testing.T) {
 	for size, paced := range map[int]bool{1: true, 100: false, maxRecord: false} {
 		const records = 100
 		client := tls.Client(dial(t, x.Listener), x.ca.Client())
+		go func() { _ = client.Handshake() }()
+		a := next(t, x.arrivals) // first, because records that are read with the handshake count only in part
 		go func() {
 			for range records {
 				_, _ = client.Write(make([]byte, size))
 			}
 		}()
-		a := next(t, x.arrivals)
 		readFull(t, a.Conn, make([]byte, records*size), string(make([]byte, records*size)))
 		if f := a.Conn.(*tlsConn).below.framing; f.turns == nil || f.work >= records*recordCost != paced {
 			t.Errorf("records of %d bytes: %+v", size, f)
