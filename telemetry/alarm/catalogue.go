@@ -22,7 +22,7 @@ var (
 		Command: "doctor"})
 
 	DiskShort = declare(Entry{Text: "disk_short", Number: 30, Severity: Warning, Subject: "folder",
-		Help:    "So little disk space is left for tenants that they get fair shares of it. Those that store much are refused. Clears when a quarter more is free.",
+		Help:    "Little disk space is left for tenants. They get fair shares of it, so those that store much are refused. Clears when a quarter more is free.",
 		Remedy:  "free space there, remove data of the largest tenants, or lower the max_queued_bytes that are reserved",
 		Command: "ledger show"})
 
