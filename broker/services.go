@@ -56,6 +56,9 @@ type Fallback = conn.Fallback
 // ErrNoService is the error of Node.Call if the service does not run on the other node.
 var ErrNoService = core.ErrNoService
 
+// ErrServicePaused wraps ErrNoService if the other node has ended the service because it is leaving the cluster.
+var ErrServicePaused = core.ErrServicePaused
+
 // SetService adds or replaces a service. name is unique in the broker, and should begin with that of the plugin. When
 // it returns, the service's spools are fed on all nodes; a replacement neither misses nor repeats a message. It restarts
 // Service.Run, and does not wait for it. It fails if a spool is invalid, belongs to another service, or cannot be read.

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -58,6 +59,9 @@ type Peers = interface {
 // ErrNoService is the error of Node.Call if the service does not run on the other node. The request had no effect.
 var ErrNoService = errors.New("the service does not run on that node")
 
+// ErrServicePaused wraps ErrNoService if the other node has ended the service because it is leaving the cluster.
+var ErrServicePaused = fmt.Errorf("%w while it is leaving the cluster", ErrNoService)
+
 // openNode opens the spools of b, and connects them with its router.
 func (b *Broker) openNode(s *Services, name string, failedOver bool) error {
 	spools, err := spool.Open(b.Store, b.Ledger, name, s.wake)
@@ -94,13 +98,6 @@ func (n *Node) Name() string { return n.name }
 
 // FailedOver reports whether the node belongs to another machine.
 func (n *Node) FailedOver() bool { return n.failedOver }
-
-// Leaving reports whether the services of the node are paused because it is about to leave its cluster.
-func (n *Node) Leaving() bool {
-	n.services.mu.Lock()
-	defer n.services.mu.Unlock()
-	return n.paused
-}
 
 // Ledger returns the accounts of this node. A node that has failed over keeps its own, so its quotas do not shrink.
 func (n *Node) Ledger() *ledger.Ledger { return n.broker.Ledger }
@@ -329,6 +326,9 @@ func (n *Node) Call(ctx context.Context, node, service string, request []byte) (
 	if err == nil && !served {
 		return nil, ErrNoService
 	}
+	if err != nil && strings.HasSuffix(err.Error(), ErrServicePaused.Error()) { // only its text crosses the link
+		return nil, ErrServicePaused
+	}
 	return answer, err
 }
 
@@ -479,14 +479,17 @@ func (c Control) Pause(ctx context.Context) error {
 // Resume undoes Pause.
 func (c Control) Resume() { c.node.update(func() { c.node.paused = false }) }
 
-// Serve answers a Node.Call of another node. served is false if the service does not run.
+// Serve answers a Node.Call of another node. served is false if the service does not run. err is then nil or ErrServicePaused.
 func (c Control) Serve(ctx context.Context, from, service string, request []byte) (answer []byte, served bool, err error) {
 	n := c.node
 	n.services.mu.Lock()
 	r := n.runs[service]
 	if r == nil || r.ctx.Err() != nil || r.service.Serve == nil {
+		if r != nil && n.paused && !r.service.RunsWhileLeaving {
+			err = ErrServicePaused
+		}
 		n.services.mu.Unlock()
-		return nil, false, nil
+		return nil, false, err
 	}
 	r.serving.Add(1) // runs are cancelled under the lock, so Wait has not been called
 	n.services.mu.Unlock()

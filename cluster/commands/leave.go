@@ -159,12 +159,13 @@ func (c *Commands) depart(ctx context.Context, kill, force bool) error {
 	if running, down := c.others(); err == nil && !force && len(down) > len(running) {
 		err = errors.New(outnumbered(down))
 	}
+	paused := time.Now()
 	if err == nil {
 		c.Members.SetLeaving(true)
 		err = c.spools.Begin(ctx)
 	}
 	if err == nil {
-		err = c.empty(ctx, force)
+		err = c.empty(ctx, paused, force)
 	}
 	if err == nil {
 		err = strike(ctx, n.Directory, n.Self)
@@ -241,13 +242,13 @@ func (c *Commands) mayDepart(ctx context.Context, kill bool) error {
 // spoolPatience is how long the spools of a leaving node wait for its sessions. One tenant can prolong that until the timeout.
 const spoolPatience = 2 * time.Second
 
-// moveEarly moves what the spools have from spoolPatience on, whatever step of the leave is slow. Another move must hold turn. The
-// caller calls end.
-func (c *Commands) moveEarly(ctx context.Context, turn tenancy.Semaphore) (end func()) {
+// moveEarly moves what the spools have from spoolPatience after the pause of their services on, whatever step of the leave is slow. Another
+// move must hold turn. The caller calls end.
+func (c *Commands) moveEarly(ctx context.Context, paused time.Time, turn tenancy.Semaphore) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var moving sync.WaitGroup
 	moving.Go(func() {
-		for wait := spoolPatience; c.Node.Sleep(ctx, wait); wait = pause {
+		for wait := max(pause, spoolPatience-time.Since(paused)); c.Node.Sleep(ctx, wait); wait = pause {
 			turn.Lock()
 			c.spools.MoveEarly(ctx)
 			turn.Unlock()
@@ -259,11 +260,12 @@ func (c *Commands) moveEarly(ctx context.Context, turn tenancy.Semaphore) (end f
 	}
 }
 
-// empty returns once the other nodes have all sessions, messages and spools of this one, and send it no more.
-func (c *Commands) empty(ctx context.Context, force bool) error {
+// empty returns once the other nodes have all sessions, messages and spools of this one, and send it no more. paused is when its
+// services were told to end.
+func (c *Commands) empty(ctx context.Context, paused time.Time, force bool) error {
 	n := c.Node
 	began, all, turn := time.Now(), n.Registry.Len(), make(tenancy.Semaphore, 1)
-	defer c.moveEarly(ctx, turn)()
+	defer c.moveEarly(ctx, paused, turn)()
 	for round, unmoved := 0, ""; ; round++ {
 		var names []string
 		n.Registry.WithdrawCleanMembers()

@@ -50,10 +50,9 @@ func (b *bridge) updateClaim(ctx context.Context, change func(*claim)) error {
 
 // Delays between nodes.
 const (
-	pollInterval  = time.Second
-	resignTimeout = time.Second
-	callTimeout   = 5 * time.Second
-	claimStagger  = 300 * time.Millisecond // between nodes that find no active one
+	pollInterval = time.Second
+	callTimeout  = 5 * time.Second
+	claimStagger = 300 * time.Millisecond // between nodes that find no active one
 )
 
 // runInCluster leads or follows, as the claim says, until ctx ends.
@@ -84,20 +83,6 @@ func (r *runner) runInCluster(ctx context.Context) {
 		end()
 		all.Wait()
 	}
-	if r.node.Leaving() && r.claim().Node == r.node.Name() {
-		r.resign(ctx)
-	}
-}
-
-// resign lets another node become the active one at once. The spools of other bridges and sinks can hold up a leave for long.
-func (r *runner) resign(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resignTimeout)
-	defer cancel()
-	_ = r.updateClaim(ctx, func(c *claim) { // otherwise the others take over after Timing.Takeover
-		if c.Node == r.node.Name() {
-			c.Node = ""
-		}
-	})
 }
 
 // applyClientID writes client_id to the claim if the setting has changed on this machine. Machines may differ in it,
@@ -122,6 +107,9 @@ func (r *runner) applyClientID(ctx context.Context) error {
 func (r *runner) awaitVacancy(ctx context.Context, active string) bool {
 	for seen := time.Now(); slices.Contains(r.node.Others(), active) && time.Since(seen) < r.set.timing.Takeover; {
 		s, err := r.askStatus(ctx, r.node, active)
+		if errors.Is(err, broker.ErrServicePaused) { // the spools of other bridges and sinks can hold up its leave for long
+			break
+		}
 		wait := pollInterval
 		if err == nil {
 			seen = time.Now()
@@ -280,7 +268,7 @@ func (r *runner) handOver(ctx context.Context, active string) {
 func (r *runner) differs(ctx context.Context, other string) bool {
 	s, err := r.askStatus(ctx, r.node, other)
 	if err != nil { // a node without the bridge never becomes the active one
-		return errors.Is(err, broker.ErrNoService) && r.hasOutgoing()
+		return errors.Is(err, broker.ErrNoService) && !errors.Is(err, broker.ErrServicePaused) && r.hasOutgoing()
 	}
 	return s.Outgoing != r.outgoing() || s.Incoming != nil && *s.Incoming != r.incoming()
 }

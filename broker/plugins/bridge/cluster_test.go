@@ -77,8 +77,8 @@ func TestCluster_ClientIDOfBridgeThatIsAddedAgain(t *testing.T) {
 	}
 }
 
-// TestCluster_LeavingNodeResigns: another node takes over while the leave is still in progress.
-func TestCluster_LeavingNodeResigns(t *testing.T) {
+// TestCluster_LeavingNodeIsReplaced: another node takes over while the leave is still in progress.
+func TestCluster_LeavingNodeIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, p := openCluster(t)
 		p[1].apply("topic.1=x in 1")

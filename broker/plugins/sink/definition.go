@@ -70,7 +70,7 @@ func (s *sink) difference(ctx context.Context, n peers) string {
 		call, cancel := context.WithTimeout(ctx, 5*time.Second)
 		answer, err := n.Call(call, node, s.spoolName(), nil)
 		cancel()
-		if errors.Is(err, broker.ErrNoService) {
+		if errors.Is(err, broker.ErrNoService) && !errors.Is(err, broker.ErrServicePaused) {
 			return "the sink does not run on " + node + ", so messages published there are not written"
 		}
 		var other map[string]string

@@ -206,6 +206,7 @@ func (p *part) difference(ctx context.Context) string {
 		a, err := p.call(call, node, &request{})
 		cancel()
 		switch {
+		case errors.Is(err, broker.ErrServicePaused):
 		case errors.Is(err, broker.ErrNoService):
 			return "the queue does not run on " + node + ", so messages published there do not become jobs"
 		case err == nil && a.Definition != p.queue.settings.Load().definition:
