@@ -3,6 +3,8 @@ package broker
 import (
 	"context"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/internal/records"
@@ -58,9 +60,16 @@ func (h *Host) MemoryLimit() int64 {
 }
 
 // QuotaCapacity returns the sum of the tenants' max_queued_bytes that fits on the disk, and the part of it that can be reserved against
-// tenants without that limit. Both are in bytes, and -1 without a store on disk.
+// tenants without that limit. Both are in bytes, and -1 without a store on disk. It reads the sizes of the files in data_dir.
 func (h *Host) QuotaCapacity() (fits, reservable int64) {
-	return h.broker.core.Pressure.QuotaCapacity()
+	var own int64
+	_ = filepath.Walk(Core(h.Config()).DataDir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil && info.Mode().IsRegular() { // files come and go
+			own += info.Size()
+		}
+		return nil
+	})
+	return h.broker.core.Pressure.QuotaCapacity(own)
 }
 
 // RecordCost returns the mountpoint that a shared record belongs to, and the bytes of memory that it needs together with all

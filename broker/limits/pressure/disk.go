@@ -70,14 +70,15 @@ type space struct {
 	uncapped         atomic.Int64 // see DiskReserve.of; the space that tenants share grows with the disk
 	stores, snapshot atomic.Int64 // of SetReplicas
 	quotas           atomic.Pointer[func() Quotas]
-	forSnapshot      atomic.Int64              // bytes that all tenants must leave free, at the last sample
-	forQuotas        atomic.Int64              // bytes that those with NoQuota must leave free besides
-	storing          atomic.Int64              // total of Storing
-	stored           atomic.Int64              // total of Stored
-	counted          atomic.Int64              // stored at the last sample
-	sampled          atomic.Int64              // storing at the last sample
-	lagged           atomic.Pointer[time.Time] // the last call of NoteLag, nil if that was long ago
-	scarce           atomic.Bool               // less than need, Watch.zone and these two were left at the last sample
+	elsewhere        atomic.Pointer[DiskShortage] // of SetReplicaShortage; nil = none
+	forSnapshot      atomic.Int64                 // bytes that all tenants must leave free, at the last sample
+	forQuotas        atomic.Int64                 // bytes that those with NoQuota must leave free besides
+	storing          atomic.Int64                 // total of Storing
+	stored           atomic.Int64                 // total of Stored
+	counted          atomic.Int64                 // stored at the last sample
+	sampled          atomic.Int64                 // storing at the last sample
+	lagged           atomic.Pointer[time.Time]    // the last call of NoteLag, nil if that was long ago
+	scarce           atomic.Bool                  // less than need, Watch.zone and these two were left at the last sample
 	low, full        atomic.Bool
 	requested        atomic.Bool // the next sample includes the disk
 }
@@ -182,7 +183,7 @@ func (w *Watch) classifyDisk() {
 	snapshot, quotas := w.keptFromTenants(q)
 	d.forSnapshot.Store(snapshot)
 	d.forQuotas.Store(quotas)
-	w.setScarce(left < need+w.zone()+snapshot+quotas)
+	w.setScarce(left < need+w.zone()+snapshot+quotas || d.elsewhere.Load() != nil)
 	d.low.Store(left < need)
 	d.full.Store(left < need/2)
 	w.reportShortage(q)
@@ -241,8 +242,17 @@ func (w *Watch) ShortDiskFor(c Class) (free, minFree int64) {
 	return 0, 0
 }
 
-// roomFor returns the bytes above min_free_disk that a class may use.
+// roomFor returns the bytes above min_free_disk that a class may use, here and on the machines with replicas.
 func (w *Watch) roomFor(c Class) int64 {
+	room := w.localRoomFor(c)
+	if s := w.space.elsewhere.Load(); s != nil && s[c] > 0 {
+		room = min(room, w.zone()-w.zone()/shortageSteps*int64(s[c]))
+	}
+	return room
+}
+
+// localRoomFor is roomFor on this disk alone.
+func (w *Watch) localRoomFor(c Class) int64 {
 	room := w.space.left() - w.MinDisk()
 	if c == NoTenant {
 		return room

@@ -46,14 +46,50 @@ func (w *Watch) SetReplicas(stores int, snapshot int64) {
 	}
 }
 
-// QuotaCapacity returns the sum of quotas in bytes that fits on the empty disk, and the part of it that can be reserved against tenants
-// without a quota. Both are -1 without a store on disk. w may be nil.
-func (w *Watch) QuotaCapacity() (fits, reservable int64) {
+// DiskShortage says, by Class, how far a disk is into the space in which shares apply: from 0 (not at all) to shortageSteps (at min_free_disk).
+type DiskShortage [NoQuota + 1]byte
+
+const shortageSteps = 64
+
+// DiskShortage returns that of this disk for tenants. Below min_free_disk it is zero, because the cluster then continues without this
+// machine. w may be nil.
+func (w *Watch) DiskShortage() (s DiskShortage) {
+	if w == nil || !w.space.scarce.Load() || w.space.reserve.Load() == 0 || w.LowDisk() {
+		return s
+	}
+	zone := w.zone()
+	for _, c := range []Class{HasQuota, NoQuota} {
+		s[c] = byte(min(max(0, zone-w.localRoomFor(c)), zone) * shortageSteps / zone)
+	}
+	return s
+}
+
+// SetReplicaShortage records the worst DiskShortage of the other machines that have replicas of the stores that are written here. Tenants
+// are limited as if it was that of this disk. w may be nil.
+func (w *Watch) SetReplicaShortage(s DiskShortage) {
+	if w == nil {
+		return
+	}
+	var next *DiskShortage
+	if s != (DiskShortage{}) {
+		next = &s
+	}
+	if before := w.space.elsewhere.Swap(next); (before == nil) != (next == nil) {
+		w.sampling.Lock()
+		defer w.sampling.Unlock()
+		w.classifyDisk()
+	}
+}
+
+// QuotaCapacity returns the sum of quotas in bytes that fits into the free space and the bytes that the broker has on disk, and the part
+// of it that can be reserved against tenants without a quota. Both are -1 without a store on disk. w may be nil.
+func (w *Watch) QuotaCapacity(own int64) (fits, reservable int64) {
 	if w == nil || w.space.reserve.Load() == 0 {
 		return -1, -1
 	}
 	usable := w.DiskSize() - w.MinDisk()
-	return max(0, usable-w.zone()) / w.copies(), max(0, usable/2-w.zone()) / w.copies()
+	fits = max(0, min(usable, w.FreeDisk()+own-w.MinDisk())-w.zone()) / w.copies()
+	return fits, min(fits, max(0, usable/2-w.zone())/w.copies())
 }
 
 // copies returns how often a quota may be on this disk. Each node grants it, and a snapshot repeats one of the replicas.
@@ -81,13 +117,13 @@ func (w *Watch) reportShortage(q Quotas) {
 		class = NoQuota
 	}
 	if q.Without > 0 && q.Total > 0 {
-		who = fmt.Sprintf("tenants without max_queued_bytes, who must leave %d MB to the others", w.space.forQuotas.Load()>>20)
+		who = fmt.Sprintf("tenants without max_queued_bytes (%d MB are reserved for the others)", w.space.forQuotas.Load()>>20)
 	}
-	switch zone, room := w.zone(), w.roomFor(class); {
+	switch zone, room := w.zone(), w.localRoomFor(class); {
 	case q.Tenants == 0 || w.space.reserve.Load() == 0 || room >= zone+zone/4:
 		w.alarms.Clear(alarm.DiskShort, w.dir)
 	case room < zone:
-		w.alarms.Raise(alarm.DiskShort, w.dir, fmt.Sprintf("less than %d MB above min_free_disk is left for %s; those that store much are refused", zone>>20, who))
+		w.alarms.Raise(alarm.DiskShort, w.dir, fmt.Sprintf("shares apply to %s, because they have less than %d MB above min_free_disk; those that store much are refused", who, zone>>20))
 	}
 }
 

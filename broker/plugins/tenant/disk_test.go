@@ -440,6 +440,7 @@ func TestDoctor_DiskQuotas(t *testing.T) {
 		{"set mountpoint=beta max_queued_bytes=10GB", 21, "only 9216 MB of the 10240 MB for max_queued_bytes can be reserved, and acme can take the rest"},
 		{"set mountpoint=acme max_queued_bytes=8GB", 21, ""},
 		{"set mountpoint=acme max_queued_bytes=9GB", 21, "may queue 19456 MB and store 700 MB in spools"},
+		{"set mountpoint=acme max_queued_bytes=8GB", 12, "may queue 18432 MB together, and the disk has room for 10240 MB"}, // other files have the rest
 		{"set mountpoint=acme max_queued_bytes=10GB", 21, "may queue 20480 MB together, and the disk has room for 19456 MB"},
 	} {
 		says(t, b, "tenant "+step.command, "Done")

@@ -237,8 +237,10 @@ func examineDisk(host *broker.Host) []diagnose.Finding {
 	default:
 		return nil
 	}
-	if fits >= 0 {
+	if fits>>20 > 0 {
 		f.Remedy += fmt.Sprintf(", with a sum of at most %d MB, or use a larger disk", fits>>20)
+	} else if fits >= 0 {
+		f.Remedy = "free some space or use a larger disk, and then " + f.Remedy
 	}
 	return []diagnose.Finding{f}
 }

@@ -99,13 +99,14 @@ type Machine struct {
 	// startedHealthy is set if the replica of this machine's node had no known damage at the start. Constant.
 	startedHealthy bool
 
-	logDamage  atomic.Pointer[error] // what the last scrub has found in the log
-	metrics    atomic.Pointer[Metrics]
-	soleDamage atomic.Pointer[string] // describes the damage of this machine's node's only replica, if it does not open
-	failed     atomic.Bool            // Config.Failed was called
-	forgotten  atomic.Bool            // see checkForgotten
-	replicated atomic.Bool            // the store of this machine's node has voters on other machines
-	roomy      atomic.Bool            // the disk has room for the snapshots of all replicas at once
+	logDamage    atomic.Pointer[error] // what the last scrub has found in the log
+	metrics      atomic.Pointer[Metrics]
+	soleDamage   atomic.Pointer[string]                // describes the damage of this machine's node's only replica, if it does not open
+	failed       atomic.Bool                           // Config.Failed was called
+	forgotten    atomic.Bool                           // see checkForgotten
+	replicated   atomic.Bool                           // the store of this machine's node has voters on other machines
+	roomy        atomic.Bool                           // the disk has room for the snapshots of all replicas at once
+	lastShortage atomic.Pointer[pressure.DiskShortage] // in the last report
 
 	mu       sync.Mutex                        // guards the fields below
 	replicas map[membership.Node]*localReplica // on this machine, by node

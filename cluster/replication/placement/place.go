@@ -87,6 +87,7 @@ func (m *Machine) place() {
 	left, disks := len(machines(members, m.config.Self.ID, 1)) == 0, m.disks()
 	m.shortages.update(time.Now(), disks)
 	m.measureReplicas()
+	m.config.Disk.SetReplicaShortage(m.replicaShortage())
 	for _, node := range m.nodes() {
 		wanted := m.wanted(node)
 		status, ok := m.Status(node)

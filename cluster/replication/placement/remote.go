@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/link"
 	"github.com/lunemq/lunemq/cluster/transport/wire"
@@ -24,8 +25,9 @@ type remoteMachine struct {
 	status []byte     // report about this machine: its space, then its replicas
 	sent   bool       // status was sent on this link
 	// reports has the latest report about each replica on the other machine, by node.
-	reports map[membership.Node]report
-	space   space // on the other machine's disk
+	reports  map[membership.Node]report
+	space    space                 // on the other machine's disk
+	shortage pressure.DiskShortage // there, for tenants
 }
 
 // report is what another machine has sent about its replica of a node's store.
@@ -64,7 +66,7 @@ func (m *Machine) Up(l *link.Link) link.User {
 	defer m.mu.Unlock()
 	o := &remoteMachine{machine: m, node: l.Peer.Node, replicas: int(l.Peer.Replicas), link: l}
 	if before := m.remotes[o.node]; before != nil {
-		o.reports, o.space = before.reports, before.space
+		o.reports, o.space, o.shortage = before.reports, before.space, before.shortage
 	}
 	m.remotes[o.node] = o
 	m.wake()
@@ -82,7 +84,9 @@ func (m *Machine) Down(l *link.Link, _ error) {
 
 // report sends all other machines a report about the replicas on this one, if it has changed.
 func (m *Machine) report() {
-	status := statusMessage{Space: spaceOn(m.config.Disk)}
+	shortage := m.config.Disk.DiskShortage()
+	m.lastShortage.Store(&shortage)
+	status := statusMessage{Space: spaceOn(m.config.Disk), WithQuota: shortage[pressure.HasQuota], WithoutQuota: shortage[pressure.NoQuota]}
 	for _, node := range m.nodes() {
 		s, ok := m.Status(node)
 		if !ok {
@@ -127,6 +131,9 @@ func (o *remoteMachine) Fill(l *link.Link, b *link.Batch) {
 type statusMessage struct {
 	Space    space            `cbor:"1,keyasint,omitempty"`
 	Replicas []replicaMessage `cbor:"2,keyasint,omitempty"`
+	// WithQuota and WithoutQuota are its pressure.DiskShortage.
+	WithQuota    byte `cbor:"3,keyasint,omitempty"`
+	WithoutQuota byte `cbor:"4,keyasint,omitempty"`
 }
 
 // replicaMessage is the encoded form of a report.
@@ -146,6 +153,9 @@ func (o *remoteMachine) Receive(l *link.Link, f link.Frame) error {
 		// The bytes go to a log and to a replica, and from each to a table.
 		o.machine.config.Disk.Storing(2 * len(f.Body))
 		defer o.machine.config.Disk.Stored(2 * len(f.Body))
+		if s := o.machine.lastShortage.Load(); s != nil && o.machine.config.Disk.DiskShortage()[pressure.NoQuota] > s[pressure.NoQuota] {
+			o.machine.wake() // the next pass could be a gigabyte too late
+		}
 		return o.machine.log.Receive(o.node, f.Body)
 	case link.Replicas:
 		var status statusMessage
@@ -158,6 +168,7 @@ func (o *remoteMachine) Receive(l *link.Link, f link.Frame) error {
 		}
 		o.machine.mu.Lock()
 		o.reports, o.space = reports, status.Space
+		o.shortage = pressure.DiskShortage{pressure.HasQuota: status.WithQuota, pressure.NoQuota: status.WithoutQuota}
 		o.machine.mu.Unlock()
 		o.machine.wake()
 	}

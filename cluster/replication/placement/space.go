@@ -54,6 +54,27 @@ func (m *Machine) measureReplicas() {
 	m.roomy.Store(w == nil || w.FreeDisk()-w.MinDisk() > 2*sum) // a snapshot may be larger than the state that it replaces
 }
 
+// replicaShortage returns the worst shortage on the linked machines that have replicas of the nodes that run here. With more machines
+// than replicas, or disks of different sizes, theirs can be full while this one is empty.
+func (m *Machine) replicaShortage() (worst pressure.DiskShortage) {
+	for _, node := range m.nodes() {
+		status, ok := m.Status(node)
+		if !ok || status.Leader != m.config.Self.ID {
+			continue
+		}
+		m.mu.Lock()
+		for _, c := range status.Replicas {
+			if o := m.remotes[c.Node]; o != nil && o.link != nil {
+				for class := range worst {
+					worst[class] = max(worst[class], o.shortage[class])
+				}
+			}
+		}
+		m.mu.Unlock()
+	}
+	return worst
+}
+
 // disks are those of all machines, as this one knows them at a moment.
 type disks map[membership.Node]disk
 

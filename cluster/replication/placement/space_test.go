@@ -242,12 +242,36 @@ func TestMachine_SnapshotRoom(t *testing.T) {
 		if w.DiskRoom(pressure.HasQuota) < 0 || w.DiskRoom(pressure.NoTenant) >= 0 {
 			t.Error("no room is kept, or not only from tenants")
 		}
-		if fits, _ := w.QuotaCapacity(); fits != 0 {
+		if fits, _ := w.QuotaCapacity(0); fits != 0 {
 			t.Errorf("quotas of %d bytes fit into the margin", fits)
 		}
 		w.SetDisk(6<<30, 1<<30)
-		if fits, _ := w.QuotaCapacity(); fits != 1<<30 {
+		if fits, _ := w.QuotaCapacity(0); fits != 1<<30 {
 			t.Errorf("quotas of %d bytes fit; want a quarter of 4 GB, for three replicas and a snapshot", fits)
+		}
+	})
+}
+
+// TestMachine_ShortageOfReplicas: a tenant gets no more room at a node than the machines with its replicas have.
+func TestMachine_ShortageOfReplicas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const gb = 1 << 30
+		s := newSite(t)
+		defer s.close()
+		s.found(3)
+		s.await(3)
+		for _, m := range s.all[:3] {
+			m.space.Reserve(1)
+			m.space.SetQuotas(func() pressure.Quotas { return pressure.Quotas{Tenants: 1, Without: 1} })
+			m.space.SetDisk(100*gb, gb)
+		}
+		here := s.all[0].space
+		for _, step := range []struct{ there, want int64 }{{gb + gb/4, gb + gb/4}, {100 * gb, 0}, {gb + gb/4, gb + gb/4}, {gb - 1, 0}} {
+			s.all[1].space.SetDisk(step.there, gb)
+			<-time.After(3 * interval / 2)
+			if free, _ := here.ShortDiskFor(pressure.NoQuota); free != step.want || here.DiskRoom(pressure.NoTenant) >= 0 {
+				t.Errorf("with %d bytes free at a replica, tenants have %d here; want %d", step.there, free, step.want)
+			}
 		}
 	})
 }
