@@ -63,7 +63,8 @@ func (h *Host) MemoryLimit() int64 {
 // tenants without that limit. Both are in bytes, and -1 without a store on disk. It reads the sizes of the files in data_dir.
 func (h *Host) QuotaCapacity() (fits, reservable int64) {
 	var own int64
-	_ = filepath.Walk(Core(h.Config()).DataDir, func(_ string, info fs.FileInfo, err error) error {
+	dir, _ := filepath.EvalSymlinks(Core(h.Config()).DataDir) // without it, the walk finds nothing
+	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
 		if err == nil && info.Mode().IsRegular() { // files come and go
 			own += info.Size()
 		}

@@ -246,7 +246,7 @@ func (w *Watch) ShortDiskFor(c Class) (free, minFree int64) {
 func (w *Watch) roomFor(c Class) int64 {
 	room := w.localRoomFor(c)
 	if s := w.space.elsewhere.Load(); s != nil && s[c] > 0 {
-		room = min(room, w.zone()-w.zone()/shortageSteps*int64(s[c]))
+		room = min(room, w.zone()*(shortageSteps-int64(s[c]))/shortageSteps)
 	}
 	return room
 }

@@ -51,6 +51,11 @@ type DiskShortage [NoQuota + 1]byte
 
 const shortageSteps = 64
 
+// Exceeds reports whether s is worse than another one for any class.
+func (s DiskShortage) Exceeds(other DiskShortage) bool {
+	return s[HasQuota] > other[HasQuota] || s[NoQuota] > other[NoQuota]
+}
+
 // DiskShortage returns that of this disk for tenants. Below min_free_disk it is zero, because the cluster then continues without this
 // machine. w may be nil.
 func (w *Watch) DiskShortage() (s DiskShortage) {

@@ -231,7 +231,7 @@ func examineDisk(host *broker.Host) []diagnose.Finding {
 	case fits >= 0 && sum > reservable && len(unlimited) > 0:
 		f.Text = fmt.Sprintf("only %d MB of the %d MB for max_queued_bytes can be reserved, and %s can take the rest", reservable>>20, sum>>20, names)
 	case sum > 0 && len(unlimited) > 0 && host.Ledger().DiskIsShort(unlimited[0]) && !host.Ledger().DiskIsShort(""):
-		f.Text = "little disk space is left for " + names + ", because most of it is reserved for the max_queued_bytes of other tenants"
+		f.Text = "little disk space is left for " + names + ", because most of it is reserved for the max_queued_bytes of other tenants, here or on a machine with a replica"
 	case len(unlimited) > 1:
 		f.Text = "the queues of " + names + " have no reserved disk space, so one of them can get the publishers of the others refused"
 	default:

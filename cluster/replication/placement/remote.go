@@ -153,7 +153,7 @@ func (o *remoteMachine) Receive(l *link.Link, f link.Frame) error {
 		// The bytes go to a log and to a replica, and from each to a table.
 		o.machine.config.Disk.Storing(2 * len(f.Body))
 		defer o.machine.config.Disk.Stored(2 * len(f.Body))
-		if s := o.machine.lastShortage.Load(); s != nil && o.machine.config.Disk.DiskShortage()[pressure.NoQuota] > s[pressure.NoQuota] {
+		if s := o.machine.lastShortage.Load(); s != nil && o.machine.config.Disk.DiskShortage().Exceeds(*s) {
 			o.machine.wake() // the next pass could be a gigabyte too late
 		}
 		return o.machine.log.Receive(o.node, f.Body)

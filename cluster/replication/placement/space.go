@@ -55,7 +55,7 @@ func (m *Machine) measureReplicas() {
 }
 
 // replicaShortage returns the worst shortage on the linked machines that have replicas of the nodes that run here. With more machines
-// than replicas, or disks of different sizes, theirs can be full while this one is empty.
+// than replicas, theirs can be full while this one is empty.
 func (m *Machine) replicaShortage() (worst pressure.DiskShortage) {
 	for _, node := range m.nodes() {
 		status, ok := m.Status(node)
