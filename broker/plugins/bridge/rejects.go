@@ -26,10 +26,12 @@ type rejectQueue struct {
 	acks     *ackQueue
 	progress chan struct{} // room or stored may have changed; capacity 1
 
+	open context.Context // ends with close
+	end  context.CancelFunc
+
 	mu      sync.Mutex
 	changed sync.Cond
 	next    rejectBatch
-	closed  bool
 	storing bool // run has a batch
 }
 
@@ -42,6 +44,7 @@ type rejectBatch struct {
 func newRejectQueue(r *runner, acks *ackQueue) *rejectQueue {
 	q := &rejectQueue{r: r, acks: acks, progress: make(chan struct{}, 1)}
 	q.changed.L = &q.mu
+	q.open, q.end = context.WithCancel(context.Background())
 	return q
 }
 
@@ -101,7 +104,7 @@ func (q *rejectQueue) stored() bool {
 func (q *rejectQueue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.closed = true
+	q.end()
 	q.changed.Broadcast()
 }
 
@@ -112,7 +115,7 @@ func (q *rejectQueue) take() (b rejectBatch) {
 	q.storing = false
 	signal(q.progress)
 	defer signal(q.progress)
-	for len(q.next.entries) == 0 && !q.closed {
+	for len(q.next.entries) == 0 && q.open.Err() == nil {
 		q.changed.Wait()
 	}
 	q.storing = len(q.next.entries) > 0
@@ -123,7 +126,8 @@ func (q *rejectQueue) take() (b rejectBatch) {
 // run commits batches until the queue is closed and empty. fail ends the connection.
 func (q *rejectQueue) run(fail func(error)) {
 	for b := q.take(); len(b.entries) > 0; b = q.take() {
-		_ = q.r.set.host.Tenants().Of(q.r.spec.mountpoint()).AwaitCommits(context.Background()) // only the context could fail
+		// The last two batches do not wait, because a stop or leave of the node waits for them.
+		_ = q.r.set.host.Tenants().Of(q.r.spec.mountpoint()).AwaitCommits(q.open)
 		err := q.r.inbox.spool.Reject(b.entries)
 		for i, e := range b.entries {
 			if err == nil {

@@ -192,6 +192,32 @@ func TestForward_ReceiverIsRemoved(t *testing.T) {
 	})
 }
 
+// TestForward_ParcelDoesNotHoldUpSpools: the holder cannot leave, but its services are paused, so their spools move meanwhile.
+func TestForward_ParcelDoesNotHoldUpSpools(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r *relay
+		var struck atomic.Bool
+		r = openRelay(t, 4, 0, clustertest.Options{Disk: func(b *store.Batch) {
+			if isStep(b) && !struck.Swap(true) {
+				r.Node(1).Unplug()
+			}
+		}})
+		r.fill(t, 3, 2*perParcel)
+		r.to.Store(&r.Node(1).Name)
+		scenario.Sleep(time.Second)
+		r.Node(1).Kill()
+		left := make(chan error, 1)
+		go func() { left <- r.Node(3).Leave() }()
+		scenario.Sleep(4 * time.Second)
+		if n := r.Node(3).Node.Spool("out").Stats().Entries; n > 0 {
+			t.Errorf("%d messages have not moved", n)
+		}
+		if <-left == nil {
+			t.Error("the node has left with its parcel")
+		}
+	})
+}
+
 // TestForward_OperatorPurges: the spool commands include a parcel that waits for its node.
 func TestForward_OperatorPurges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -107,7 +107,8 @@ func (x *Mover) Remaining() int64 {
 // MoveEarly moves what the spools and schedules have at present, after Begin. Their services are paused, so that is for a leave that is
 // held up by something else. What fails is left to Move.
 func (x *Mover) MoveEarly(ctx context.Context) {
-	if len(x.unfinished()) > 0 || // they have the older entries
+	// An interrupted move has the older entries. A forwarded parcel, such as that of one tenant's bridge, must not hold up all spools.
+	if slices.ContainsFunc(x.unfinished(), func(o *outbox) bool { return !o.target.IsForwarded() }) ||
 		!slices.ContainsFunc(x.set.All(), func(q spool.Queue) bool { return q.Stats().Entries > 0 }) {
 		return
 	}
