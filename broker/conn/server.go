@@ -357,7 +357,7 @@ func queueFull(err error) bool {
 }
 
 // queueFullText is what the publisher is told of such an error, which itself names another client.
-const queueFullText = "a subscriber's queue is full; try again later"
+const queueFullText = "a subscriber's queue is full, or has no more memory or disk space; try again later"
 
 // committed handles the result of a commit that no client waits for.
 func (s *Server) committed(err error) {

@@ -122,7 +122,7 @@ var whyDropped = [mqtt.DropReasons]string{
 	mqtt.DropQueueFull:      "the client's queue was full",
 	mqtt.DropExpired:        "its message expiry interval has elapsed",
 	mqtt.DropSessionEnded:   "the client's session ended before it was sent",
-	mqtt.DropNoPermission:   "the client has no permission to receive it",
+	mqtt.DropNoPermission:   "the client has no permission to receive it, or no longer to publish it as a will or delayed message",
 	mqtt.DropTooLarge:       "it exceeds the client's maximum packet size",
 	mqtt.DropOutputFull:     "the client reads too slowly for QoS 0",
 	mqtt.DropOffline:        "QoS 0 messages are not queued for offline clients",

@@ -58,7 +58,7 @@ func Anonymous(mountpoint string, a netip.Addr) mqtt.Principal {
 // a wrong password.
 func foreignSource(r *Register, plugin string) Verdict {
 	return Verdict{InvalidCredentials: r.Password != nil, Reason: "its users are not bound to the tenant " + r.Client.Key.Mountpoint +
-		"; to admit all of them, list " + plugin + " in the listener's own auth_plugins"}
+		"; only if all of them belong to it, list " + plugin + " in the listener's own auth_plugins"}
 }
 
 // Honors reports whether the chain admits the client if the calling plugin answers OK with res, which may be nil. Otherwise it asks

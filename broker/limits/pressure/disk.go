@@ -78,7 +78,7 @@ type space struct {
 	counted          atomic.Int64                 // stored at the last sample
 	sampled          atomic.Int64                 // storing at the last sample
 	lagged           atomic.Pointer[time.Time]    // the last call of NoteLag, nil if that was long ago
-	scarce           atomic.Bool                  // less than need, Watch.zone and these two were left at the last sample
+	scarce           atomic.Bool                  // less than need, Watch.zone and these two were left at the last sample, or elsewhere is set
 	low, full        atomic.Bool
 	requested        atomic.Bool // the next sample includes the disk
 }
