@@ -650,6 +650,52 @@ func TestTenants_ShareGlobalMaxClients(t *testing.T) {
 	})
 }
 
+// TestTenants_AbsentNodeAndMaxClients: sessions that arrive beyond global_max_clients count against their tenant alone.
+func TestTenants_AbsentNodeAndMaxClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _, _ := twoTenantsOn(t, 3, clustertest.Options{Set: []string{"global_max_clients=30"}})
+		x.Node(3).Kill()
+		scenario.Sleep(time.Minute)
+		for _, name := range scenario.Numbers(40) {
+			x.Node(2).Connect(scenario.Persistent("acme-" + name))
+			x.Node(1).Connect(scenario.Persistent("acme-" + name))
+		}
+		if _, ack := x.Node(1).Connect(scenario.Persistent("beta-new")); ack.Code.IsError() || x.Node(1).Registry.Len() < 40 {
+			t.Errorf("with %d sessions: %v", x.Node(1).Registry.Len(), ack.Code)
+		}
+	})
+}
+
+// TestTenants_AbsentNodeDoesNotLiftQuota: a tenant cannot use an outage to collect the quota of another node again and again.
+func TestTenants_AbsentNodeDoesNotLiftQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 100_000
+		x, _, _ := twoTenantsOn(t, 3, clustertest.Options{})
+		limits := tenancy.NoLimits()
+		limits.QueuedBytes = size + size/10
+		x.Node(1).Tenants.Update(map[string]*tenancy.Limits{"acme": &limits})
+		x.Node(3).Kill()
+		scenario.Sleep(time.Minute)
+		pub, _ := x.Node(2).Connect(packet.Connect{ClientID: "acme-filler", CleanStart: true})
+		moved := 0
+		for _, id := range scenario.Numbers(12) {
+			login := scenario.Persistent("acme-" + id)
+			sub, _ := x.Node(2).Connect(login)
+			sub.Subscribe(1, id)
+			sub.Close()
+			scenario.Quiesce()
+			pub.Publish(packet.Publish{Topic: id, QoS: 1, Payload: make([]byte, size)})
+			if sub, ack := x.Node(1).TryConnect(login); ack != nil && !ack.Code.IsError() {
+				sub.Close()
+				moved++
+			}
+		}
+		if moved != 5 { // the last one crosses twice the quota of two nodes
+			t.Errorf("%d queues have migrated", moved)
+		}
+	})
+}
+
 func TestTenants_ShareGroupsAreRecounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, acme, _ := twoTenants(t, "shared_subscription_policy=random")

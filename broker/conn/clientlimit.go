@@ -42,8 +42,9 @@ func (n *newClients) admit(a *attachment, r *registry.Registry, limit int) error
 // refuses returns an error if there is no room for a new session. A tenant has the usual share. Called with the lock held.
 func (n *newClients) refuses(key mqtt.SessionKey, r *registry.Registry, limit int) error {
 	tenant, pending := r.Tenants.Of(key.Mountpoint) != nil, int64(len(n.pending))
+	room := int64(limit-r.Len()) + excessOfOthers(key.Mountpoint, r, limit)
 	check := func(all, own int64) error { // that are not in the registry
-		free := int64(limit-r.Len()) - all
+		free := room - all
 		if free <= 0 {
 			return errMaxClients
 		}
@@ -67,6 +68,21 @@ func (n *newClients) refuses(key mqtt.SessionKey, r *registry.Registry, limit in
 		}
 	}
 	return check(all, own)
+}
+
+// excessOfOthers returns the sessions that other tenants have beyond the largest share. They have come while a node was absent, and count
+// against their tenant alone.
+func excessOfOthers(mountpoint string, r *registry.Registry, limit int) (excess int64) {
+	share := quota.Room(0, int64(limit))
+	if int64(r.Len()) <= share {
+		return 0
+	}
+	for other := range r.Tenants.All() {
+		if sessions, _ := r.Usage(other); other != mountpoint {
+			excess += max(0, sessions-share)
+		}
+	}
+	return excess
 }
 
 func (n *newClients) release(a *attachment) {

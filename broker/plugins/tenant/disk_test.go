@@ -521,3 +521,23 @@ func TestReservation_Replacements(t *testing.T) {
 		}
 	})
 }
+
+// TestDiskMargin_AbsentNode: its sessions may use the upper half of the margin, but not the lower one.
+func TestDiskMargin_AbsentNode(t *testing.T) {
+	const gb = 1 << 30
+	w := pressure.NewFixed(0, 0)
+	w.Reserve(1)
+	b := brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{tenant.Plugin()}, Pressure: w})
+	says(t, b, "tenant add mountpoint=acme", "Done")
+	for _, x := range []struct {
+		absent int
+		free   int64
+		fits   bool
+	}{{0, gb * 3 / 2, false}, {1, gb * 3 / 2, true}, {1, gb * 5 / 4, false}} {
+		w.SetDisk(x.free, gb)
+		b.Ledger.SetAbsentNodes(x.absent)
+		if err := b.Registry.Migrations().MayStore(mqtt.SessionKey{Mountpoint: "acme", ClientID: "c"}, gb/5); (err == nil) != x.fits {
+			t.Errorf("%+v: %v", x, err)
+		}
+	}
+}

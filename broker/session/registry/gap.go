@@ -190,9 +190,9 @@ var ErrAboveQuota = errors.New("the tenant has more than twice its max_queued_by
 	"connect to the node that has the session, or raise the limit")
 
 // MayBringQueue returns ErrAboveQuota if a client must not bring a queue with messages to this node. Its tenant could otherwise fill
-// its quota on another node again and again.
+// its quota on another node again and again. The limit includes the quotas of absent nodes, so their sessions find room.
 func (v Migrations) MayBringQueue(key mqtt.SessionKey) error {
-	if !v.r.Ledger.NodesAreAbsent() && v.r.pools.queues.FarAboveLimit(key.Mountpoint) {
+	if v.r.pools.queues.FarAboveLimit(key.Mountpoint) {
 		return ErrAboveQuota
 	}
 	return nil
@@ -213,12 +213,15 @@ func (c *Client) needsBacklogPage() bool {
 
 // MayStore returns an error if disk space is short, and the tenant of a session has no share left for bytes of its queue that come
 // from another node. Each session gets its own copy of a message that they have shared there. Reserved space is not used above the
-// tenant's quota either, unless the client waits for these bytes: it could fill its quota on the other node again. The sessions of absent
-// nodes always find room.
+// tenant's quota either, unless the client waits for these bytes: it could fill its quota on the other node again. While a node is absent,
+// its clients have no other way to their sessions, so only the lower half of the margin is closed.
 func (v Migrations) MayStore(key mqtt.SessionKey, bytes int) (err error) {
 	r := v.r
-	if bytes == 0 || r.Tenants.Of(key.Mountpoint) == nil || r.Ledger.NodesAreAbsent() {
+	if bytes == 0 || r.Tenants.Of(key.Mountpoint) == nil {
 		return nil
+	}
+	if r.Ledger.NodesAreAbsent() {
+		return noRoomForQueue(r.Ledger.CheckMove(key.Mountpoint, r.pools.queues.UsedIn(key.Mountpoint), int64(bytes)))
 	}
 	room, reserved := r.queueRoom(key.Mountpoint), r.DiskIsReserved != nil && r.DiskIsReserved()
 	r.with(key, func(c *Client) {
@@ -231,6 +234,11 @@ func (v Migrations) MayStore(key mqtt.SessionKey, bytes int) (err error) {
 	if err == nil {
 		err = r.pools.queues.CheckMargin(key.Mountpoint, int64(bytes))
 	}
+	return noRoomForQueue(err)
+}
+
+// noRoomForQueue explains an error of the ledger for MayStore. It returns nil for nil.
+func noRoomForQueue(err error) error {
 	if err == nil {
 		return nil
 	}
