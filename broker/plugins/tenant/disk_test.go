@@ -541,3 +541,27 @@ func TestDiskMargin_AbsentNode(t *testing.T) {
 		}
 	}
 }
+
+// TestDoctor_DiskQuotasInACluster: a failover doubles them.
+func TestDoctor_DiskQuotasInACluster(t *testing.T) {
+	const gb = 1 << 30
+	p, w := tenant.Plugin(), pressure.NewFixed(0, 0)
+	w.Reserve(1)
+	w.SetDisk(22*gb, gb)
+	b := brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{p}, Pressure: w})
+	b.Ledger.LimitReplicated()
+	says(t, b, "tenant add mountpoint=beta max_queued_bytes=5GB", "Done")
+	says(t, b, "tenant add mountpoint=acme", "Done")
+	for quota, want := range map[string]string{"5GB": "", "6GB": "give each tenant a max_queued_bytes, with a sum of at most 10240 MB, or use a larger disk"} {
+		says(t, b, "tenant set mountpoint=acme max_queued_bytes="+quota, "Done")
+		got := ""
+		for _, f := range p.(broker.Examiner).Examine(t.Context(), b.Host.Config()) {
+			if f.What == "max_queued_bytes" {
+				got += f.Remedy
+			}
+		}
+		if got != want {
+			t.Errorf("with %s: %q", quota, got)
+		}
+	}
+}

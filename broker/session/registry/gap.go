@@ -214,31 +214,26 @@ func (c *Client) needsBacklogPage() bool {
 // MayStore returns an error if disk space is short, and the tenant of a session has no share left for bytes of its queue that come
 // from another node. Each session gets its own copy of a message that they have shared there. Reserved space is not used above the
 // tenant's quota either, unless the client waits for these bytes: it could fill its quota on the other node again. While a node is absent,
-// its clients have no other way to their sessions, so only the lower half of the margin is closed.
+// its clients have no other way to their sessions, so no share applies, and only the lower half of the margin is closed.
 func (v Migrations) MayStore(key mqtt.SessionKey, bytes int) (err error) {
 	r := v.r
 	if bytes == 0 || r.Tenants.Of(key.Mountpoint) == nil {
 		return nil
 	}
-	if r.Ledger.NodesAreAbsent() {
-		return noRoomForQueue(r.Ledger.CheckMove(key.Mountpoint, r.pools.queues.UsedIn(key.Mountpoint), int64(bytes)))
-	}
-	room, reserved := r.queueRoom(key.Mountpoint), r.DiskIsReserved != nil && r.DiskIsReserved()
+	room, absent := r.queueRoom(key.Mountpoint), r.Ledger.NodesAreAbsent()
+	reserved := r.DiskIsReserved != nil && r.DiskIsReserved()
 	r.with(key, func(c *Client) {
-		if room >= 0 {
+		if room >= 0 && !absent {
 			err = r.pools.queues.CheckWithin(c.payer, int64(bytes), room/migrationRoom)
 		} else if reserved && !c.needsBacklogPage() {
 			err = r.pools.queues.Check(c.payer, int64(bytes))
 		}
 	})
-	if err == nil {
+	if err == nil && absent {
+		err = r.Ledger.CheckMove(key.Mountpoint, r.pools.queues.UsedIn(key.Mountpoint), int64(bytes))
+	} else if err == nil {
 		err = r.pools.queues.CheckMargin(key.Mountpoint, int64(bytes))
 	}
-	return noRoomForQueue(err)
-}
-
-// noRoomForQueue explains an error of the ledger for MayStore. It returns nil for nil.
-func noRoomForQueue(err error) error {
 	if err == nil {
 		return nil
 	}
