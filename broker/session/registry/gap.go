@@ -221,18 +221,21 @@ func (v Migrations) MayStore(key mqtt.SessionKey, bytes int) (err error) {
 		return nil
 	}
 	room, absent := r.queueRoom(key.Mountpoint), r.Ledger.NodesAreAbsent()
-	reserved := r.DiskIsReserved != nil && r.DiskIsReserved()
+	reserved, awaited := r.DiskIsReserved != nil && r.DiskIsReserved(), false
 	r.with(key, func(c *Client) {
+		awaited = c.online && c.st.AtGap()
 		if room >= 0 && !absent {
 			err = r.pools.queues.CheckWithin(c.payer, int64(bytes), room/migrationRoom)
 		} else if reserved && !c.needsBacklogPage() {
 			err = r.pools.queues.Check(c.payer, int64(bytes))
 		}
 	})
-	if err == nil && absent {
-		err = r.Ledger.CheckMove(key.Mountpoint, r.pools.queues.UsedIn(key.Mountpoint), int64(bytes))
-	} else if err == nil {
+	switch {
+	case err != nil:
+	case !absent:
 		err = r.pools.queues.CheckMargin(key.Mountpoint, int64(bytes))
+	case !awaited: // a client that has read all other pages frees space
+		err = r.Ledger.CheckMove(key.Mountpoint, r.pools.queues.UsedIn(key.Mountpoint), int64(bytes))
 	}
 	if err == nil {
 		return nil
