@@ -87,18 +87,27 @@ func (w *Watch) SetReplicaShortage(s DiskShortage) {
 }
 
 // QuotaCapacity returns the sum of quotas in bytes that fits into the free space and the bytes that the broker has on disk, and the part
-// of it that can be reserved against tenants without a quota. Both are -1 without a store on disk. w may be nil.
+// of it that can be reserved against tenants without a quota. In a cluster, both leave room for a failover. They are -1 without a store
+// on disk. w may be nil.
 func (w *Watch) QuotaCapacity(own int64) (fits, reservable int64) {
 	if w == nil || w.space.reserve.Load() == 0 {
 		return -1, -1
 	}
 	usable := w.DiskSize() - w.MinDisk()
-	fits = max(0, min(usable, w.FreeDisk()+own-w.MinDisk())-w.zone()) / w.copies()
-	return fits, min(fits, max(0, usable/2-w.zone())/w.copies())
+	fits = max(0, min(usable, w.FreeDisk()+own-w.MinDisk())-w.zone()) / w.quotaCopies()
+	return fits, min(fits, max(0, usable/2-w.zone())/w.quotaCopies())
 }
 
-// copies returns how often a quota may be on this disk. Each node grants it, and a snapshot repeats one of the replicas.
+// copies returns how often what each node stores may be on this disk: once for each replica, and a snapshot repeats one of them.
 func (w *Watch) copies() int64 { return w.space.stores.Load() + 1 }
+
+// quotaCopies is copies for a quota. While a node of a cluster is absent, each other one grants the quota twice.
+func (w *Watch) quotaCopies() int64 {
+	if w.clustered.Load() {
+		return 2 * w.copies()
+	}
+	return w.copies()
+}
 
 // keptFromTenants returns the values for space.forSnapshot and space.forQuotas. The latter includes the zone, so that no share
 // applies to a tenant within its quota. It is at most half of the disk, because quotas may add up to more than the whole.
@@ -109,7 +118,7 @@ func (w *Watch) keptFromTenants(q Quotas) (snapshot, quotas int64) {
 	}
 	if q.Total > 0 {
 		half := max(0, w.DiskSize()-w.MinDisk()) / 2
-		quotas = min(min(q.Total, w.DiskSize())*w.copies()+w.zone(), half)
+		quotas = min(min(q.Total, w.DiskSize())*w.quotaCopies()+w.zone(), half)
 	}
 	return w.space.snapshot.Load(), quotas
 }

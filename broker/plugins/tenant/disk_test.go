@@ -549,7 +549,7 @@ func TestDoctor_DiskQuotasInACluster(t *testing.T) {
 	w.Reserve(1)
 	w.SetDisk(22*gb, gb)
 	b := brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{p}, Pressure: w})
-	b.Ledger.LimitReplicated()
+	w.SetClustered()
 	says(t, b, "tenant add mountpoint=beta max_queued_bytes=5GB", "Done")
 	says(t, b, "tenant add mountpoint=acme", "Done")
 	for quota, want := range map[string]string{"5GB": "", "6GB": "give each tenant a max_queued_bytes, with a sum of at most 10240 MB, or use a larger disk"} {
@@ -563,5 +563,24 @@ func TestDoctor_DiskQuotasInACluster(t *testing.T) {
 		if got != want {
 			t.Errorf("with %s: %q", quota, got)
 		}
+	}
+}
+
+// TestDiskQuota_IsReservedForAFailover: in a cluster, a tenant without a quota leaves room for twice that of another.
+func TestDiskQuota_IsReservedForAFailover(t *testing.T) {
+	const gb = 1 << 30
+	w := pressure.NewFixed(0, 0)
+	w.Reserve(1)
+	w.SetClustered()
+	w.SetDisk(40*gb, gb)
+	b := brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{tenant.Plugin()}, Pressure: w})
+	says(t, b, "tenant add mountpoint=acme", "Done")
+	says(t, b, "tenant add mountpoint=beta max_queued_bytes=5GB", "Done")
+	free := int64(40 * gb)
+	for ; !b.Ledger.MarginIsClosed("acme"); free -= gb / 8 {
+		w.SetDisk(free, gb)
+	}
+	if w.SetDisk(free-10*gb+gb/2, gb); b.Ledger.DiskIsShort("beta") {
+		t.Errorf("acme leaves only %d MB", free>>20)
 	}
 }

@@ -219,10 +219,6 @@ func examineDisk(host *broker.Host) []diagnose.Finding {
 	}
 	fits, reservable := host.QuotaCapacity()
 	besides := host.Ledger().DiskLimits(limited) // nothing is reserved against these
-	advised := fits
-	if host.Ledger().ReplicatedMemory() != nil { // in a cluster, a failover doubles the quotas on the other nodes
-		advised = max(0, fits-besides) / 2
-	}
 	f := diagnose.Finding{Check: "tenants", What: "max_queued_bytes", State: diagnose.Warning, Remedy: "give each tenant a max_queued_bytes"}
 	switch {
 	case fits >= 0 && sum > fits:
@@ -232,8 +228,6 @@ func examineDisk(host *broker.Host) []diagnose.Finding {
 			"so their amounts are not guaranteed", sum>>20, besides>>20, fits>>20)
 		f.Remedy = "lower max_queued_bytes, max_retained_bytes, or the max_bytes of their sinks, bridges, streams, work queues and delayed messages, or use a larger disk"
 		return []diagnose.Finding{f}
-	case fits >= 0 && sum > advised:
-		f.Text = fmt.Sprintf("the tenants may queue %d MB together, and twice as much while a node is absent; the disk has no room for that, so their amounts are not guaranteed then", sum>>20)
 	case fits >= 0 && sum > reservable && len(unlimited) > 0:
 		f.Text = fmt.Sprintf("only %d MB of the %d MB for max_queued_bytes can be reserved, and %s can take the rest", reservable>>20, sum>>20, names)
 	case sum > 0 && len(unlimited) > 0 && host.Ledger().DiskIsShort(unlimited[0]) && !host.Ledger().DiskIsShort(""):
@@ -243,7 +237,7 @@ func examineDisk(host *broker.Host) []diagnose.Finding {
 	default:
 		return nil
 	}
-	if advised>>20 > 0 {
+	if advised := fits - besides; advised>>20 > 0 {
 		f.Remedy += fmt.Sprintf(", with a sum of at most %d MB, or use a larger disk", advised>>20)
 	} else if fits >= 0 {
 		f.Remedy = "free some space or use a larger disk, and then " + f.Remedy
