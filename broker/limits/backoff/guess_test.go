@@ -18,8 +18,8 @@ func login(client, user, password string) Login {
 	return Login{From: nat, ClientID: client, Username: user, Password: password}
 }
 
-// TestLogins: failures delay passwords from the address and for the user name, but none of
-// a client whose password was right before.
+// TestLogins: failures delay passwords from the address, and for the user name from other addresses that have
+// guessed, but none of a client whose password was right before.
 func TestLogins(t *testing.T) {
 	var l Logins
 	now := time.Unix(1000, 0)
@@ -46,8 +46,12 @@ func TestLogins(t *testing.T) {
 	check("the client after that guess", seen, maxDelay)
 	check("the right one under another client identifier", login("d", "ann", "right"), maxDelay)
 	check("another user behind the address", login("e", "bob", "x"), maxDelay)
-	check("the user elsewhere", at("10.0.0.2", seen), maxDelay)
-	check("another user elsewhere", at("10.0.0.2", login("e", "bob", "x")), 0)
+	check("the user elsewhere", at("10.0.0.2", seen), 0)
+	l.Begin(now, at("10.0.0.2", login("f", "ann", "guess"))).End(now, Wrong)
+	check("the user at an address that has guessed", at("10.0.0.2", seen), maxDelay)
+	check("another user there", at("10.0.0.2", login("e", "bob", "x")), 0)
+	l.Begin(now, at("10.0.0.2", login("f", "ann", "right"))).End(now, Right)
+	check("the user there after the right password", at("10.0.0.2", seen), 0)
 	now = now.Add(suspension)
 	check("the client a minute later", seen, 0)
 	now = now.Add(time.Minute) // however many there were

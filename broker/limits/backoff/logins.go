@@ -22,6 +22,7 @@ type Login struct {
 //
 //   - Delay: after many failures from an address or for a user name, a login waits before its
 //     password is checked, whether it is right or wrong. Disconnecting early therefore reveals nothing.
+//     The failures for a name delay only addresses with a recent wrong guess, or anyone could delay any user.
 //   - Pace: an address has a budget of wrong passwords, which also covers checks in progress. Beyond it,
 //     logins wait in a queue, so more connections give no more guesses.
 //   - Shared pace: addresses with several recent failures also share one budget, so that the work for a storm does
@@ -123,7 +124,10 @@ func (l *Logins) Begin(now time.Time, x Login) *Attempt {
 	// Repeating a wrong password is no guess. Devices with an old one must not use up the budget.
 	_, repeated := l.wrong.get(a.text)
 	a.paced = !repeated
-	n := max(l.addresses.Count(now, a.from), l.users.Count(now, a.user))
+	n := l.addresses.Count(now, a.from)
+	if l.suspicionOf(now, a.from).failures > 0 {
+		n = max(n, l.users.Count(now, a.user))
+	}
 	a.delay = min(maxDelay, time.Duration(max(0, n-freeFailures)*float64(delayPerFailure)))
 	return a
 }
