@@ -387,6 +387,30 @@ func TestTenants_FanoutAtTheReceiver(t *testing.T) {
 	})
 }
 
+// TestTenants_FanoutOfAnotherNode: that node would have to store the message for all of them in one commit.
+func TestTenants_FanoutOfAnotherNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, acme, _ := twoTenants(t, "memory_limit=100MB")
+		const receivers = 13_100 // half of the limit, and a little more
+		s := &tally{counts: new([3]int)}
+		for _, step := range []struct {
+			filter  string
+			refused bool
+		}{{"wide", false}, {"wide/#", true}} {
+			for range receivers {
+				x.Node(2).Router.Subscribe("acme", mqtt.Subscription{Filter: step.filter, QoS: mqtt.AtLeastOnce}, new(*s), true)
+			}
+			scenario.Converge(x)
+			if code := acme.pub.Publish(packet.Publish{Topic: "wide", QoS: mqtt.AtLeastOnce}); (code == mqtt.QuotaExceeded) != step.refused {
+				t.Errorf("with %s: %v", step.filter, code)
+			}
+		}
+		if scenario.Quiesce(); s.counts[1] != receivers {
+			t.Errorf("%d deliveries", s.counts[1])
+		}
+	})
+}
+
 func TestTenants_UpgradeWithinFanout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, acme, _ := twoTenants(t, "memory_limit=100MB")

@@ -11,6 +11,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
@@ -126,9 +127,21 @@ func (in *reader) decide(now time.Time, on executor, pub *publication, input []b
 
 // accept routes an authorized publication if it can be stored. byTopic says that no plugin has seen its message.
 func (in *reader) accept(now time.Time, on executor, pub *publication, input []byte, byTopic bool) {
-	if on == worker && in.acceptInTurn(pub, byTopic) {
+	switch {
+	case in.conn.account() == nil:
+	case on == worker:
+		in.acceptInTurn(pub, byTopic)
+		return
+	case in.isHeavy(pub.burst.Template):
+		pub.detach()
+		in.runOnWorker(func(time.Time) { in.acceptInTurn(pub, byTopic) })
 		return
 	}
+	in.acceptNow(now, pub, input, byTopic)
+}
+
+// acceptNow is accept without a wait.
+func (in *reader) acceptNow(now time.Time, pub *publication, input []byte, byTopic bool) {
 	srv, m := in.conn.srv, pub.burst.Template
 	pub.span.Authorized(&in.batch.Store)
 	switch fallback, err := in.checkStorage(pub); {
@@ -157,18 +170,30 @@ func (in *reader) accept(now time.Time, on executor, pub *publication, input []b
 	in.paceMessages(now)
 }
 
-// acceptInTurn is accept for the worker of a tenant's client, and returns false for other clients. Thousands of workers may end their wait
-// together. So each checks, routes and submits its message with one of the tenant's processors, as Receive does.
-func (in *reader) acceptInTurn(pub *publication, byTopic bool) bool {
-	if in.conn.account() == nil {
-		return false
-	}
-	in.conn.inCommitTurn(worker, func() {
+// acceptInTurn is accept for the worker of a tenant's client. Thousands of workers may end their wait together. So each checks, routes
+// and submits its message with one of the tenant's processors, as Receive does. Heavy messages go one at a time.
+func (in *reader) acceptInTurn(pub *publication, byTopic bool) {
+	c, heavy := in.conn, false
+	accept := func() {
 		now := time.Now()
-		in.accept(now, eventLoop, pub, nil, byTopic)
+		in.acceptNow(now, pub, nil, byTopic)
 		in.endBatch(now, nil)
+	}
+	c.inCommitTurn(worker, func() {
+		if heavy = in.isHeavy(pub.burst.Template); !heavy {
+			accept()
+		}
 	})
-	return true
+	if heavy {
+		in.batch.Shrink()                                                                              // its receivers may change during the wait, and are not charged
+		_ = whenCommitted(context.Background(), c.account(), func() { c.withProcessor(true, accept) }) // only the context could fail
+	}
+}
+
+// isHeavy reports whether a message alone may use up what a tenant can have in commits. It counts there only once it is routed, so each
+// processor could otherwise add such a message.
+func (in *reader) isHeavy(m *mqtt.Message) bool {
+	return len(m.Payload)+len(m.Properties) >= tenancy.MaxCommitLoad || m.QoS > mqtt.AtMostOnce && in.conn.srv.Router.Fanout(m, &in.batch) > tenantDeliveries
 }
 
 // askPlugins shows a detached message to the plugins, and applies their changes. It returns false if the message is not

@@ -292,10 +292,10 @@ func (e *endpoint) limitName(key string, most int) string {
 		return fmt.Sprintf("%s, lowered to 1/%d of memory_limit; raise memory_limit to accept larger packets", key, s.Pressure.PublishShare())
 	}
 	if int64(most) == s.Pressure.Packets().Tenant && len(s.Tenants.All()) > 0 {
-		return fmt.Sprintf("%s, in a tenant at most 1/%d of memory_limit", key, pressure.TenantPacketShare)
+		return fmt.Sprintf("%s, in a tenant at most 1/%d of memory_limit and %d MB", key, pressure.TenantPacketShare, pressure.MaxTenantPacket>>20)
 	}
 	if e.account() != nil && int64(most) == s.TenantMessageSize(e.info.Key.Mountpoint) {
-		return fmt.Sprintf("%s, lowered for a tenant with more than %d sinks, bridges, streams and work queues for one topic; raise memory_limit", key, fullSizeSpools)
+		return fmt.Sprintf("%s, lowered for a tenant with more than %d sinks, bridges, streams and work queues for one topic", key, fullSizeSpools)
 	}
 	return key
 }

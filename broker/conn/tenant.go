@@ -349,22 +349,23 @@ func workCost(p []byte) int64 {
 }
 
 // The stored deliveries of a message are one commit, for which each needs about deliveryBytes of memory. A tenant's message gets
-// memory_limit divided by fanoutShare.
+// memory_limit divided by fanoutShare. All clients wait for that commit, so it has at most maxFanout, which takes about a second.
 const (
 	deliveryBytes = 1 << 10
 	fanoutShare   = 4
+	maxFanout     = 250_000
 )
 
 // maxGroups is the number of share groups for such a message. Each can need its own copy, in a queue or on a link.
 const maxGroups = 1000
 
-var errFanout = fmt.Errorf("conn: the message has more receivers on this node than a tenant may have, one for each 4 kB of memory_limit "+
-	"and %d share groups: use several topics or QoS 0, or raise memory_limit", maxGroups)
+var errFanout = fmt.Errorf("conn: the message has more receivers on a node than a tenant may have (one for each 4 kB of memory_limit, "+
+	"at most %d, and %d share groups): use several topics or QoS 0", maxFanout, maxGroups)
 
 // ExceedsFanout reports whether a QoS 1 or 2 message must be refused with errFanout.
 func (s *Server) ExceedsFanout(m *mqtt.Message, b *router.Batch) bool {
 	return s.Tenants.Of(m.Mountpoint) != nil &&
-		(s.TooWide(m.Mountpoint, s.Router.Fanout(m, b)) || s.Router.Groups(m, b) > maxGroups)
+		(s.TooWide(m.Mountpoint, max(s.Router.Fanout(m, b), s.Router.RemoteFanout(m, b))) || s.Router.Groups(m, b) > maxGroups)
 }
 
 // TooWide is router.Router.TooWide.
@@ -373,7 +374,7 @@ func (s *Server) TooWide(mountpoint string, deliveries int) bool {
 		return false
 	}
 	_, limit := s.Pressure.Memory()
-	return limit > 0 && int64(deliveries) > limit/fanoutShare/deliveryBytes
+	return deliveries > maxFanout || limit > 0 && int64(deliveries) > limit/fanoutShare/deliveryBytes
 }
 
 // LimitFanout lowers the QoS of a message that has no publisher to refuse to 0, if it ExceedsFanout.

@@ -28,6 +28,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/memstore"
@@ -361,6 +362,47 @@ func TestTenant_WideMessageOfAScript(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestTenant_LimitsOfOneCommit: they do not grow with the memory of the machine, and heavy messages wait for each other.
+func TestTenant_LimitsOfOneCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Pressure: pressure.NewFixed(0, 256<<30),
+			Set: []string{"listener.tcp.default.mountpoint=acme"}})
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+		if size := b.Server.TenantMessageSize("acme"); size != 16<<20 || b.Server.TooWide("acme", 250_000) || !b.Server.TooWide("acme", 250_001) {
+			t.Errorf("a message may have %d bytes, or another number of receivers than 250,000", size)
+		}
+		for range 5001 {
+			b.Router.Subscribe("acme", mqtt.Subscription{Filter: "wide", QoS: mqtt.AtLeastOnce}, &discard{}, false)
+		}
+		c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true})
+		turn := b.Tenants.Of("acme").Publishing
+		for _, x := range []struct {
+			topic string
+			size  int
+			wait  time.Duration
+		}{{"wide", 1, time.Second}, {"large", 4 << 20, time.Second}, {"small", 1, 0}} {
+			turn.Lock()
+			began := time.Now()
+			time.AfterFunc(time.Second, turn.Unlock)
+			if code := c.Publish(packet.Publish{Topic: x.topic, QoS: mqtt.AtLeastOnce, Payload: make([]byte, x.size)}); code.IsError() || time.Since(began) != x.wait {
+				t.Errorf("%s: %v after %v", x.topic, code, time.Since(began))
+			}
+		}
+		<-time.After(time.Second)
+	})
+}
+
+// discard is a subscriber that discards its messages.
+type discard struct{ router.Subscriber }
+
+func (*discard) Key() mqtt.SessionKey {
+	return mqtt.SessionKey{Mountpoint: "acme", ClientID: "discard"}
+}
+
+func (*discard) Deliver(_ time.Time, run *packet.Burst, _ mqtt.Delivery, _ mqtt.Readiness, _ *store.Batch) (int, bool) {
+	return run.Count, false
 }
 
 func TestTenant_ConfirmedMessageWaitsForCommits(t *testing.T) {

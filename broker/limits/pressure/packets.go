@@ -17,6 +17,9 @@ const clusterStores = 4
 // messages at a time: each reader and compaction has one from each table.
 const TenantPacketShare = 256
 
+// MaxTenantPacket is the largest PUBLISH of a tenant in bytes, whatever the memory. All clients wait for its commit.
+const MaxTenantPacket = 16 << 20
+
 // SetClustered records that the machine is part of a cluster. w may be nil.
 func (w *Watch) SetClustered() {
 	if w != nil {
@@ -57,6 +60,6 @@ func (w *Watch) Packets() PacketLimits {
 	if w.Level() >= High { // the copies of a full share would not fit into the rest
 		receiving /= 2
 	}
-	return PacketLimits{Publish: max(minPacket, limit/w.PublishShare()), Tenant: max(minPacket, limit/TenantPacketShare),
+	return PacketLimits{Publish: max(minPacket, limit/w.PublishShare()), Tenant: min(max(minPacket, limit/TenantPacketShare), MaxTenantPacket),
 		Control: max(minPacket, limit/controlShare), Receiving: receiving}
 }

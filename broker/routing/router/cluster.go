@@ -125,12 +125,14 @@ type Route struct {
 	Persistent bool       // a persistent session has such a subscription
 	Online     uint32     // members of the share group that are connected, see Router.Online
 	Roster     Roster
+	// Subscriptions is, for a filter, the number of those of persistent sessions with QoS 1 or 2. It may be rounded down.
+	Subscriptions uint32
 }
 
 // AddRoute adds or replaces a route to another node. It reports whether members of a share group have begun to take messages there.
 // Calls of AddRoute and RemoveRoute must not overlap.
 func (r *Router) AddRoute(peer Subscriber, x Route) (began bool) {
-	o := subtrie.Options{ID: x.Online, QoS: x.QoS, Flags: subtrie.Remote | subtrie.RetainAsPublished}
+	o := subtrie.Options{ID: x.Online + x.Subscriptions, QoS: x.QoS, Flags: subtrie.Remote | subtrie.RetainAsPublished}
 	if x.Persistent {
 		o.Flags |= subtrie.Persistent
 	}

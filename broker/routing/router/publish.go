@@ -174,6 +174,22 @@ func (r *Router) Fanout(m *mqtt.Message, b *Batch) int {
 	return len(b.result.Plain) + len(b.result.Groups)
 }
 
+// RemoteFanout returns the most subscriptions for m that one other node has, as far as Route.Subscriptions counts them.
+func (r *Router) RemoteFanout(m *mqtt.Message, b *Batch) (most int) {
+	if r.cluster == nil {
+		return 0
+	}
+	r.match(m, b)
+	byNode := map[Subscriber]int{}
+	for i := range b.result.Plain {
+		if x := &b.result.Plain[i]; x.Options.Flags&subtrie.Remote != 0 && x.Options.ID != 0 {
+			byNode[x.Subscriber] += int(x.Options.ID)
+			most = max(most, byNode[x.Subscriber])
+		}
+	}
+	return most
+}
+
 // Groups returns the number of share groups that m matches.
 func (r *Router) Groups(m *mqtt.Message, b *Batch) int {
 	r.match(m, b)

@@ -5,7 +5,8 @@
 // are removed when their node is gone. Routes of persistent sessions stay, and messages for them wait in the handoff
 // queue. If a tenant removes many subscriptions at once, their records follow in turns (removals.go).
 //
-// The route of a share group also counts its connected members. That is up to a second old, so a node that passes a backlog
+// The route of a filter roughly counts its persistent subscriptions, so that a node can refuse a tenant's message that would have too many
+// receivers on another one. The route of a share group counts its connected members. That is up to a second old, so a node that passes a backlog
 // to them asks before each page (takers.go).
 //
 // Every node has all retained messages. Of two writes to a topic the later one wins (retained.go). Each write of a

@@ -59,9 +59,9 @@ type route struct {
 	online  census
 }
 
-// census describes the members of a share group on one node.
+// census describes the members of a share group on one node, or the subscribers of a filter.
 type census struct {
-	count  uint32 // router.Route.Online
+	count  uint32 // router.Route.Online, or for a filter router.Route.Subscriptions
 	roster router.Roster
 }
 
@@ -147,10 +147,10 @@ func (o *Local) count(mountpoint string, of mqtt.Share, before, now *router.Inte
 	if c == nil {
 		c = o.addCounts(name, mountpoint, of)
 	}
-	old := c.routes(census{})
+	old := c.routes(c.census(of))
 	c.add(before, -1)
 	c.add(now, 1)
-	if c.routes(census{}) != old || of.Name != "" && c.total() <= promptRoster && o.node.Router.Strategy(of.Name) != router.RoundRobin {
+	if c.routes(c.census(of)) != old || of.Name != "" && c.total() <= promptRoster && o.node.Router.Strategy(of.Name) != router.RoundRobin {
 		if !covers(before, now) || !o.postpone(mountpoint, removal{key: name, route: true}) {
 			o.changed[name] = struct{}{}
 		}
@@ -179,6 +179,17 @@ func (c *counts) total() (n int32) {
 		n += byQoS[0] + byQoS[1] + byQoS[2]
 	}
 	return n
+}
+
+// censusStep is the precision of the census of a filter. Its record changes only with each such number of subscriptions.
+const censusStep = 256
+
+// census returns that of a filter. It is empty for a share group, see Local.countOnline.
+func (c *counts) census(of mqtt.Share) census {
+	if of.Name != "" {
+		return census{}
+	}
+	return census{count: uint32(c[1][mqtt.AtLeastOnce]+c[1][mqtt.ExactlyOnce]) / censusStep * censusStep}
 }
 
 func (c *counts) add(i *router.Interest, by int32) {
@@ -306,8 +317,10 @@ func (o *Local) take() func(time.Time) {
 	keys := slices.Sorted(maps.Keys(changed)) // neighbours share the beginning of their names on the link
 	routes := make([][2]route, len(keys))
 	for i, key := range keys {
-		c, online := changed[key], census{}
-		if x, _ := parseKey(key); x.Of.Name != "" {
+		x, _ := parseKey(key)
+		c := changed[key]
+		online := c.census(x.Of)
+		if x.Of.Name != "" {
 			online = o.countOnline(key, x)
 		}
 		routes[i] = c.routes(online)

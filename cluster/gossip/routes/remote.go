@@ -117,7 +117,11 @@ func (r *Remote) set(p *peer.Peer, key string, v, live route) {
 	if live.present {
 		v = route{true, max(v.qos, live.qos), live.online}
 	}
-	x.QoS, x.Online, x.Roster = v.qos, v.online.count, v.online.roster
+	if x.QoS = v.qos; x.Of.Name == "" {
+		x.Subscriptions = v.online.count
+	} else {
+		x.Online, x.Roster = v.online.count, v.online.roster
+	}
 	if !v.present {
 		r.node.Router.RemoveRoute(p, x.Mountpoint, x.Of)
 	} else if r.node.Router.AddRoute(p, x) && p.Up() {
