@@ -117,7 +117,8 @@ func (r *Remote) set(p *peer.Peer, key string, v, live route) {
 	if live.present {
 		v = route{true, max(v.qos, live.qos), live.online}
 	}
-	if x.QoS = v.qos; x.Of.Name == "" {
+	x.QoS = v.qos
+	if x.Of.Name == "" {
 		x.Subscriptions = v.online.count
 	} else {
 		x.Online, x.Roster = v.online.count, v.online.roster
