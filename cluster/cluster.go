@@ -76,7 +76,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	p.PublishWill, p.Reserved, p.Limits = b.Server.PublishWill, b.Server.IsReserved, b.OfflineLimits
 	p.Dropped = func(m *mqtt.Message, r mqtt.DropReason) { b.Registry.OnDrop(mqtt.SessionKey{}, m, r) }
 	p.WaitingWill, p.Pace = b.Server.WaitingWill, b.Server.Pace
-	p.InTenantTurn, p.ExceedsFanout, p.MemoryPool = b.Server.InTenantTurn, b.Server.ExceedsFanout, b.Node.MemoryPool
+	p.InTenantTurn, p.MemoryPool = b.Server.InTenantTurn, b.Node.MemoryPool
 	p.Spans = b.Server.Spans
 	if p.Replication.Failover > 0 {
 		b.Ledger.ExpectFailovers()

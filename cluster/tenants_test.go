@@ -381,7 +381,7 @@ func TestTenants_FanoutAtTheReceiver(t *testing.T) {
 		scenario.Converge(x)
 		acme.pub.Publish(packet.Publish{Topic: "wide", QoS: mqtt.AtLeastOnce})
 		acme.pub.Send(slices.Repeat([]packet.Packet{&packet.Publish{Topic: "wide"}}, burst)...)
-		if scenario.Quiesce(); counts != [3]int{2 * burst * receivers, receivers} {
+		if scenario.Quiesce(); counts != [3]int{burst * receivers, receivers} {
 			t.Errorf("deliveries by QoS: %v", counts)
 		}
 	})

@@ -500,7 +500,7 @@ func (s *Server) Unstorable(qos mqtt.QoS, remembers func() bool, m *mqtt.Message
 	if err := s.MayRetain(m); err != nil {
 		return err
 	}
-	if s.ExceedsFanout(m, b) {
+	if s.exceedsFanout(m, b) {
 		return errFanout
 	}
 	err := s.Store.Refuses(true)

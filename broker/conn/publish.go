@@ -184,16 +184,20 @@ func (in *reader) acceptInTurn(pub *publication, byTopic bool) {
 			accept()
 		}
 	})
-	if heavy {
-		in.batch.Shrink()                                                                              // its receivers may change during the wait, and are not charged
-		_ = whenCommitted(context.Background(), c.account(), func() { c.withProcessor(true, accept) }) // only the context could fail
+	if !heavy {
+		return
 	}
+	in.batch.Shrink()                                             // its lists are not charged
+	_ = whenCommitted(context.Background(), c.account(), func() { // only the context could fail
+		c.withProcessor(true, accept)
+		in.batch.Shrink()
+	})
 }
 
-// isHeavy reports whether a message alone may use up what a tenant can have in commits. It counts there only once it is routed, so each
-// processor could otherwise add such a message.
+// isHeavy reports whether a message alone may use up what a tenant can have in commits, or needs much memory for the list of its
+// receivers. Neither is known to the tenant's other goroutines in time, so each processor could otherwise route such a message.
 func (in *reader) isHeavy(m *mqtt.Message) bool {
-	return len(m.Payload)+len(m.Properties) >= tenancy.MaxCommitLoad || m.QoS > mqtt.AtMostOnce && in.conn.srv.Router.Fanout(m, &in.batch) > tenantDeliveries
+	return len(m.Payload)+len(m.Properties) >= tenancy.MaxCommitLoad || in.conn.srv.Router.FanoutExceeds(m, tenantDeliveries, &in.batch)
 }
 
 // askPlugins shows a detached message to the plugins, and applies their changes. It returns false if the message is not

@@ -362,8 +362,8 @@ const maxGroups = 1000
 var errFanout = fmt.Errorf("conn: the message has more receivers on a node than a tenant may have (one for each 4 kB of memory_limit, "+
 	"at most %d, and %d share groups): use several topics or QoS 0", maxFanout, maxGroups)
 
-// ExceedsFanout reports whether a QoS 1 or 2 message must be refused with errFanout.
-func (s *Server) ExceedsFanout(m *mqtt.Message, b *router.Batch) bool {
+// exceedsFanout reports whether a QoS 1 or 2 message must be refused with errFanout.
+func (s *Server) exceedsFanout(m *mqtt.Message, b *router.Batch) bool {
 	return s.Tenants.Of(m.Mountpoint) != nil &&
 		(s.TooWide(m.Mountpoint, max(s.Router.Fanout(m, b), s.Router.RemoteFanout(m, b))) || s.Router.Groups(m, b) > maxGroups)
 }
@@ -377,9 +377,9 @@ func (s *Server) TooWide(mountpoint string, deliveries int) bool {
 	return deliveries > maxFanout || limit > 0 && int64(deliveries) > limit/fanoutShare/deliveryBytes
 }
 
-// LimitFanout lowers the QoS of a message that has no publisher to refuse to 0, if it ExceedsFanout.
+// LimitFanout lowers the QoS of a message that has no publisher to refuse to 0, if it exceedsFanout.
 func (s *Server) LimitFanout(m *mqtt.Message, b *router.Batch) {
-	if m.QoS > mqtt.AtMostOnce && s.ExceedsFanout(m, b) {
+	if m.QoS > mqtt.AtMostOnce && s.exceedsFanout(m, b) {
 		s.lowerQoS(m, errFanout)
 	}
 }

@@ -32,7 +32,7 @@ func (s *Server) unlessWillWaits(key mqtt.SessionKey, m *mqtt.Message, publish f
 		}
 		matches := router.BorrowBatch()
 		defer matches.Release()
-		if a == nil || s.Router.Candidates(m, matches) < limit {
+		if a == nil || !s.Router.FanoutExceeds(m, limit, matches) && s.Router.Candidates(m, matches) < limit {
 			publish()
 		}
 	})

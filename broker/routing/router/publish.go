@@ -17,8 +17,6 @@ type Batch struct {
 	Store store.Batch
 	// NoAck is set if no publisher waits for an acknowledgement of the next messages.
 	NoAck bool
-	// OncePerSession merges the deliveries for overlapping subscriptions even if they have different identifiers. One of these is kept.
-	OncePerSession bool
 	// Checked is set if the next messages would have waited for room, and have no publisher to refuse. A queue that has lost its room
 	// since, for example to the other receivers, takes them all the same.
 	Checked bool
@@ -174,6 +172,21 @@ func (r *Router) Fanout(m *mqtt.Message, b *Batch) int {
 	return len(b.result.Plain) + len(b.result.Groups)
 }
 
+// FanoutExceeds reports whether Fanout is above n, which must be positive. Its time and memory are limited by n.
+func (r *Router) FanoutExceeds(m *mqtt.Message, n int, b *Batch) bool {
+	now := matched{r, m.Mountpoint, subtrie.Of(r.subs).Changes(), false}
+	if b.matched == now && string(b.topic) == m.Topic {
+		return len(b.result.Plain)+len(b.result.Groups) > n
+	}
+	b.result.Reset()
+	if !subtrie.Of(r.subs).MatchAtMost(m.Mountpoint, m.Topic, n, &b.result) {
+		b.matched = matched{}
+		return true
+	}
+	b.matched, b.topic = now, append(b.topic[:0], m.Topic...)
+	return false
+}
+
 // RemoteFanout returns the most subscriptions for m that one other node has, as far as Route.Subscriptions counts them.
 func (r *Router) RemoteFanout(m *mqtt.Message, b *Batch) (most int) {
 	if r.cluster == nil {
@@ -233,7 +246,7 @@ func (r *Router) match(m *mqtt.Message, b *Batch) {
 // Spec: MQTT 5.0 §4.6 [MQTT-4.6.0-5].
 func (r *Router) plain(now time.Time, burst *packet.Burst, b *Batch) (deliveries int) {
 	several := b.result.Filters > 1
-	if several && (!r.each || b.OncePerSession) {
+	if several && (!r.each || b.tooWide()) {
 		return r.merge(now, burst, b.result.Plain, b)
 	}
 	if several && burst.Count > 1 { // a session gets all deliveries of a message before the next message
@@ -333,14 +346,14 @@ func (r *Router) merge(now time.Time, burst *packet.Burst, list []subtrie.Match[
 		b.mergedIndex = map[mergeKey]int{}
 	}
 	b.merged = b.merged[:0]
-	identified := false
+	identified, once := false, b.tooWide() // once keeps one of the identifiers of a subscriber
 	for _, x := range list {
 		d, ok := delivery(burst.Template, x)
 		if !ok {
 			continue
 		}
 		key := mergeKey{x.Subscriber, d.SubscriptionID}
-		if b.OncePerSession {
+		if once {
 			key.id = 0
 		}
 		identified = identified || key.id != 0

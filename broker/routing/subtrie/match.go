@@ -68,6 +68,15 @@ func (t *Trie[S]) Match(mountpoint, topic string, r *Result[S]) {
 	}
 }
 
+// MatchAtMost is Match, unless r would then have more than n entries, n > 0. It returns false in that case, and r is incomplete.
+func (t *Trie[S]) MatchAtMost(mountpoint, topic string, n int, r *Result[S]) bool {
+	r.most = n
+	t.Match(mountpoint, topic, r)
+	complete := len(r.Plain)+len(r.Groups) <= r.most
+	r.most = 0
+	return complete
+}
+
 // Matches reports whether a subscription of s that is not shared matches a topic name. Unlike that of Match, its work does not grow with
 // the number of subscribers of a filter.
 func (t *Trie[S]) Matches(mountpoint, topic string, s S) bool {
@@ -213,7 +222,15 @@ func take[S comparable](r *Result[S], s *subs[S]) {
 		}
 		return
 	}
-	if s.many.plain != nil {
+	n := s.many.plain.len()
+	if r.most != 0 && len(r.Plain)+len(r.Groups)+n+s.many.groups.len() > r.most {
+		r.most = -1
+		return
+	}
+	if n > 0 {
+		if len(r.Plain)+n > cap(r.Plain) { // append would leave four times as much garbage
+			r.Plain = slices.Grow(r.Plain, max(n, len(r.Plain)))
+		}
 		r.Plain = s.many.plain.appendTo(r.Plain)
 		r.Filters++
 	}

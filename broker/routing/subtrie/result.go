@@ -52,6 +52,7 @@ type Result[S comparable] struct {
 
 	todo []visit    // scratch memory of MatchAll; empty between calls
 	only *sought[S] // see Trie.Matches; nil = all subscribers
+	most int        // see Trie.MatchAtMost; 0 = no limit, -1 = it is exceeded
 }
 
 // sought is a subscriber with its hash.

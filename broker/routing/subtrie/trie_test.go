@@ -14,6 +14,26 @@ import (
 
 func plain(filter string) mqtt.Subscription { return mqtt.Subscription{Filter: filter} }
 
+func TestTrie_MatchAtMost(t *testing.T) {
+	trie := New[int]()
+	for i := range 10_000 {
+		trie.Insert("", mqtt.Subscription{Filter: []string{"a", "+", "#", "a/#"}[i%4]}, i)
+	}
+	trie.Insert("", mqtt.Subscription{Filter: "a", ShareName: "g"}, 0)
+	for _, n := range []int{1, 3000, 10_000, 10_001} {
+		var r Result[int]
+		complete := trie.MatchAtMost("", "a", n, &r)
+		if got := len(r.Plain) + len(r.Groups); complete != (n > 10_000) || got > n || complete && got != n {
+			t.Errorf("at most %d: got %d, complete %v", n, got, complete)
+		}
+		r.Reset()
+		trie.Match("", "a", &r)
+		if len(r.Plain) != 10_000 {
+			t.Errorf("afterwards Match finds %d", len(r.Plain))
+		}
+	}
+}
+
 // TestTrie_Quick runs random programs and compares the results with those of the model.
 func TestTrie_Quick(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))

@@ -122,8 +122,6 @@ func (r *intake) routeBatch(list []arrival, matches *router.Batch) []arrival {
 		if a.burst != nil {
 			a.burst = new(a.burst.Cut(1 + turnDeliveries/max(1, n.Router.Fanout(a.m, matches))))
 		}
-		// The message may have been acknowledged, so each session must get it. Their number is limited by their memory.
-		r.batch.OncePerSession = a.m.QoS > mqtt.AtMostOnce && a.share == nil && n.ExceedsFanout(a.m, matches)
 		r.batch.Checked = a.number.seq != 0 && n.Registry.SharesDisk(a.m.Mountpoint) // by waitsForDisk
 		if a.burst == nil || list[0].burst.Count == 0 {
 			list[0], list = arrival{}, list[1:]

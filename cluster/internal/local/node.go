@@ -57,11 +57,10 @@ type Parts struct {
 	SetAside func(save func(path string) error) error
 	// StoreFailing is closed when Store cannot commit for the rest of this incarnation; nil = never.
 	StoreFailing <-chan struct{}
-	// InTenantTurn, ExceedsFanout and Pace are the methods of conn.Server, and MemoryPool is that of core.Node.
-	InTenantTurn  func(ctx context.Context, mountpoint string, route func()) error
-	ExceedsFanout func(m *mqtt.Message, b *router.Batch) bool
-	MemoryPool    func(name string, divisor int64) *ledger.Pool
-	Pace          func(mountpoint string, bytes int) time.Duration
+	// InTenantTurn and Pace are the methods of conn.Server, and MemoryPool is that of core.Node.
+	InTenantTurn func(ctx context.Context, mountpoint string, route func()) error
+	MemoryPool   func(name string, divisor int64) *ledger.Pool
+	Pace         func(mountpoint string, bytes int) time.Duration
 	// Limits returns the limits of an offline client's queue.
 	Limits func() queue.Limits
 	// QueuePage is about how many bytes of a migrating queue are transferred at a time; 0 = 256 KiB.
