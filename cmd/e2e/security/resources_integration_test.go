@@ -660,6 +660,44 @@ var floods = []resource{
 		}
 		return true
 	}},
+	{name: "wide messages on many processors", start: func(t *testing.T) []string {
+		t.Setenv("GOMAXPROCS", "16")
+		return nil
+	}, exhaust: func(x *tenant) bool {
+		levels := strings.NewReplacer("0", "a/", "1", "+/")
+		limited := refused(5000, func(int) error {
+			c, err := x.connect(packet.Connect{SessionExpiry: 3600})
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			var all []packet.Packet
+			for i := range 128 {
+				p := subscribePacket(levels.Replace(fmt.Sprintf("%07b#", i)))
+				p.PacketID, p.SubscriptionID = uint16(1+i), uint32(1+i)
+				all = append(all, p)
+			}
+			x.check(c.Send(all...))
+			for range all {
+				if ack, err := c.Receive(); err != nil || ack.(*packet.Suback).Codes[0].IsError() {
+					return io.EOF
+				}
+			}
+			return nil
+		})
+		var all sync.WaitGroup
+		for range 32 {
+			c, err := x.anotherUser().connect(packet.Connect{})
+			all.Go(func() {
+				for i := 0; i < 3 && err == nil; i++ {
+					err = c.Send(&packet.Publish{Topic: "a/a/a/a/a/a/a"})
+					_ = c.publish("a/a/a/a/a/a/a", nil, false) // it has too many receivers
+				}
+			})
+		}
+		all.Wait()
+		return limited
+	}},
 	{name: "Kafka sink and source", start: func(t *testing.T) []string {
 		records := kafkatest.Start(t, 4, "records").URL("records")
 		return []string{"sink.s.url=" + records, "source.k.url=" + records}
