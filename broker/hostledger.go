@@ -10,6 +10,7 @@ import (
 	"github.com/lunemq/lunemq/broker/internal/records"
 	"github.com/lunemq/lunemq/broker/limits/fair"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/limits/timeslice"
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -59,9 +60,9 @@ func (h *Host) MemoryLimit() int64 {
 	return limit
 }
 
-// QuotaCapacity returns the sum of the tenants' max_queued_bytes that fits on the disk, and the part of it that can be reserved against
-// tenants without that limit. Both are in bytes, and -1 without a store on disk. It reads the sizes of the files in data_dir.
-func (h *Host) QuotaCapacity() (fits, reservable int64) {
+// QuotaCapacity returns how large the sum of the tenants' max_queued_bytes may be on this disk, if they also store so many other bytes on
+// each node. It reads the sizes of the files in data_dir.
+func (h *Host) QuotaCapacity(other int64) pressure.QuotaCapacity {
 	var own int64
 	dir, _ := filepath.EvalSymlinks(Core(h.Config()).DataDir) // without it, the walk finds nothing
 	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
@@ -70,7 +71,7 @@ func (h *Host) QuotaCapacity() (fits, reservable int64) {
 		}
 		return nil
 	})
-	return h.broker.core.Pressure.QuotaCapacity(own)
+	return h.broker.core.Pressure.QuotaCapacity(own, other)
 }
 
 // RecordCost returns the mountpoint that a shared record belongs to, and the bytes of memory that it needs together with all

@@ -308,7 +308,7 @@ func checkMessage(cfg *session.Config, maxMessageSize int, m *mqtt.Message) erro
 		return err
 	}
 	if n, most := publishOf(m).Size(mqtt.V5), cfg.PublishLimit(maxMessageSize); n > most {
-		return mqtt.Errorf("conn: publish", mqtt.PacketTooLarge, "the message is too large: %d bytes as a PUBLISH, the limit is %d (max_message_size, max_packet_size, or 1/128 of memory_limit, 1/256 in a tenant, 1/512 in a cluster)", n, most)
+		return mqtt.Errorf("conn: publish", mqtt.PacketTooLarge, "the message is too large: %d bytes as a PUBLISH, the limit is %d (max_message_size, max_packet_size, or 1/128 of memory_limit, 1/256 and 16 MB in a tenant, 1/512 in a cluster)", n, most)
 	}
 	return cfg.CheckPayload(m.Payload)
 }

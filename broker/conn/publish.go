@@ -134,7 +134,7 @@ func (in *reader) accept(now time.Time, on executor, pub *publication, input []b
 		return
 	case in.isHeavy(pub.burst.Template):
 		pub.detach()
-		in.runOnWorker(func(time.Time) { in.acceptInTurn(pub, byTopic) })
+		in.runOnWorker(func(time.Time) { in.acceptAlone(pub, byTopic) })
 		return
 	}
 	in.acceptNow(now, pub, input, byTopic)
@@ -171,27 +171,43 @@ func (in *reader) acceptNow(now time.Time, pub *publication, input []byte, byTop
 }
 
 // acceptInTurn is accept for the worker of a tenant's client. Thousands of workers may end their wait together. So each checks, routes
-// and submits its message with one of the tenant's processors, as Receive does. Heavy messages go one at a time.
+// and submits its message with one of the tenant's processors, as Receive does.
 func (in *reader) acceptInTurn(pub *publication, byTopic bool) {
-	c, heavy := in.conn, false
-	accept := func() {
-		now := time.Now()
-		in.acceptNow(now, pub, nil, byTopic)
-		in.endBatch(now, nil)
-	}
-	c.inCommitTurn(worker, func() {
-		if heavy = in.isHeavy(pub.burst.Template); !heavy {
-			accept()
+	heavy := false
+	in.conn.inCommitTurn(worker, func() {
+		heavy = in.isHeavy(pub.burst.Template)
+		if !heavy {
+			in.acceptAndSubmit(pub, byTopic)
 		}
 	})
-	if !heavy {
-		return
+	if heavy {
+		in.acceptAlone(pub, byTopic)
 	}
-	in.batch.Shrink()                                             // its lists are not charged
+}
+
+// errEndedInTurn abandons a message that could otherwise follow the will of its publisher.
+var errEndedInTurn = errors.New("the connection has ended while its message waited for earlier ones of the tenant")
+
+// acceptAlone is acceptInTurn for a message that isHeavy. The tenant has one of these at a time.
+func (in *reader) acceptAlone(pub *publication, byTopic bool) {
+	c := in.conn
+	in.batch.Shrink() // its lists are not charged
+
 	_ = whenCommitted(context.Background(), c.account(), func() { // only the context could fail
-		c.withProcessor(true, accept)
+		if c.info.Ended() {
+			in.abandon(time.Now(), pub, errEndedInTurn)
+			pub.span.End()
+			return
+		}
+		c.withProcessor(true, func() { in.acceptAndSubmit(pub, byTopic) })
 		in.batch.Shrink()
 	})
+}
+
+func (in *reader) acceptAndSubmit(pub *publication, byTopic bool) {
+	now := time.Now()
+	in.acceptNow(now, pub, nil, byTopic)
+	in.endBatch(now, nil)
 }
 
 // isHeavy reports whether a message alone may use up what a tenant can have in commits, or needs much memory for the list of its

@@ -267,8 +267,8 @@ func (c *Conn) afterCommit(done func(error)) func(error) {
 // commitPause is the longest pause of a client before it checks again whether its tenant is overcommitted.
 const commitPause = 20 * time.Millisecond
 
-// whenCommitted calls publish when the batches of an account, which may be nil, have room. It is for publishers that have no
-// connection to pause, and admits one at a time.
+// whenCommitted calls publish when the batches of an account, which may be nil, have room. It admits one caller at a time, and is
+// for publishers that have no connection to pause, and for heavy messages.
 func whenCommitted(ctx context.Context, a *tenancy.Account, publish func()) error {
 	if a != nil {
 		select {

@@ -391,6 +391,16 @@ func TestTenant_LimitsOfOneCommit(t *testing.T) {
 			}
 		}
 		<-time.After(time.Second)
+
+		turn.Lock()
+		c.Send(&packet.Publish{Topic: "wide", QoS: mqtt.AtLeastOnce, PacketID: 9})
+		synctest.Wait()
+		time.AfterFunc(time.Second, turn.Unlock)
+		routed := b.Metrics.MessagesRouted.Count()
+		b.Connect(packet.Connect{ClientID: "c", CleanStart: true})
+		if <-time.After(time.Minute); b.Metrics.MessagesRouted.Count() != routed {
+			t.Error("a message is routed after the end of its connection, and so after its will")
+		}
 	})
 }
 

@@ -48,6 +48,7 @@ func TestLogins(t *testing.T) {
 	check("another user behind the address", login("e", "bob", "x"), maxDelay)
 	check("the user elsewhere", at("10.0.0.2", seen), 0)
 	l.Begin(now, at("10.0.0.2", login("f", "ann", "guess"))).End(now, Wrong)
+	l.Begin(now, at("10.0.0.2", login("g", "eve", "right"))).End(now, Right)
 	check("the user at an address that has guessed", at("10.0.0.2", seen), maxDelay)
 	check("another user there", at("10.0.0.2", login("e", "bob", "x")), 0)
 	l.Begin(now, at("10.0.0.2", login("f", "ann", "right"))).End(now, Right)

@@ -22,7 +22,7 @@ type Login struct {
 //
 //   - Delay: after many failures from an address or for a user name, a login waits before its
 //     password is checked, whether it is right or wrong. Disconnecting early therefore reveals nothing.
-//     The failures for a name delay only addresses with a recent wrong guess, or anyone could delay any user.
+//     The failures for a name delay only the addresses that have recently failed with it, or anyone could delay any user.
 //   - Pace: an address has a budget of wrong passwords, which also covers checks in progress. Beyond it,
 //     logins wait in a queue, so more connections give no more guesses.
 //   - Shared pace: addresses with several recent failures also share one budget, so that the work for a storm does
@@ -44,6 +44,7 @@ type Logins struct {
 	passes    recent[pass]      // by digest of address, client and user
 	probes    Buckets[uint64]   // suspended passes, by digest of address and user
 	wrong     recent[struct{}]  // by digest of address, user and password
+	guessed   recent[int64]     // Unix time of the last failure since the right password, by digest of address and user
 	suspects  recent[suspicion] // by digest of address
 	shared    sharedBudget
 	logged    time.Time // when End last returned true
@@ -125,7 +126,7 @@ func (l *Logins) Begin(now time.Time, x Login) *Attempt {
 	_, repeated := l.wrong.get(a.text)
 	a.paced = !repeated
 	n := l.addresses.Count(now, a.from)
-	if l.suspicionOf(now, a.from).failures > 0 {
+	if at, _ := l.guessed.get(a.pair); now.Sub(time.Unix(at, 0)) <= suspectFor {
 		n = max(n, l.users.Count(now, a.user))
 	}
 	a.delay = min(maxDelay, time.Duration(max(0, n-freeFailures)*float64(delayPerFailure)))
@@ -200,6 +201,7 @@ func (a *Attempt) End(now time.Time, r Result) (log bool) {
 		p.password = a.text
 		l.passes.put(a.client, p, cmp.Or(l.MaxPasses, defaultPasses))
 		l.wrong.delete(a.text)
+		l.guessed.delete(a.pair)
 	case r == Wrong:
 		return l.failed(now, a)
 	}
@@ -211,6 +213,7 @@ func (l *Logins) failed(now time.Time, a *Attempt) (log bool) {
 		l.passes.delete(a.client) // the password has changed
 	}
 	l.wrong.put(a.text, struct{}{}, maxWrong)
+	l.guessed.put(a.pair, now.Unix(), maxWrong)
 	n := l.addresses.Add(now, a.from, failuresPerSecond, maxFailures)
 	if a.user != 0 { // clients with tokens need no user name, and have nothing else in common
 		n = max(n, l.users.Add(now, a.user, failuresPerSecond, maxFailures))

@@ -86,16 +86,22 @@ func (w *Watch) SetReplicaShortage(s DiskShortage) {
 	}
 }
 
-// QuotaCapacity returns the sum of quotas in bytes that fits into the free space and the bytes that the broker has on disk, and the part
-// of it that can be reserved against tenants without a quota. In a cluster, both leave room for a failover. They are -1 without a store
-// on disk. w may be nil.
-func (w *Watch) QuotaCapacity(own int64) (fits, reservable int64) {
+// QuotaCapacity is a sum of quotas in bytes. In a cluster it leaves room for a failover. The fields are -1 without a store on disk.
+type QuotaCapacity struct {
+	Alone      int64 // fits on the disk
+	Beside     int64 // fits beside the other data of these tenants
+	Reservable int64 // can be reserved against tenants without a quota
+}
+
+// QuotaCapacity returns that of the free space and the bytes that the broker has on disk. other is the bytes that tenants with a quota may
+// store outside their queues on each node. w may be nil.
+func (w *Watch) QuotaCapacity(own, other int64) QuotaCapacity {
 	if w == nil || w.space.reserve.Load() == 0 {
-		return -1, -1
+		return QuotaCapacity{-1, -1, -1}
 	}
-	usable := w.DiskSize() - w.MinDisk()
-	fits = max(0, min(usable, w.FreeDisk()+own-w.MinDisk())-w.zone()) / w.quotaCopies()
-	return fits, min(fits, max(0, usable/2-w.zone())/w.quotaCopies())
+	usable, copies := w.DiskSize()-w.MinDisk(), w.quotaCopies()
+	room := max(0, min(usable, w.FreeDisk()+own-w.MinDisk())-w.zone())
+	return QuotaCapacity{room / copies, max(0, room-min(other, room)*w.copies()) / copies, min(room, max(0, usable/2-w.zone())) / copies}
 }
 
 // copies returns how often what each node stores may be on this disk: once for each replica, and a snapshot repeats one of them.

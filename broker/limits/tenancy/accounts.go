@@ -117,7 +117,8 @@ type Account struct {
 	Lingering atomic.Int64
 	// Working is the memory of the workers that handle packets of its clients, in bytes.
 	Working atomic.Int64
-	// Publishing is held while a publisher that cannot be paused waits for room in Uncommitted, and routes its message or takes a processor for that.
+	// Publishing is held while a publisher that cannot be paused, or has a heavy message, waits for room in Uncommitted,
+	// and routes its message or takes a processor for that.
 	Publishing Semaphore
 	// WaitingWills is the memory of the wills that wait for Publishing, in bytes.
 	WaitingWills atomic.Int64

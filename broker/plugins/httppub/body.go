@@ -159,7 +159,7 @@ func (b *requestBody) all() ([]byte, error) {
 		}
 	}
 	if !b.whole {
-		return nil, b.client.Oversized(fmt.Sprintf("the request is too large for a message of at most %d bytes (max_message_size, max_packet_size, or 1/128 of memory_limit, 1/256 in a tenant, 1/512 in a cluster)", b.client.InputLimit()))
+		return nil, b.client.Oversized(fmt.Sprintf("the request is too large for a message of at most %d bytes (max_message_size, max_packet_size, or 1/128 of memory_limit, 1/256 and 16 MB in a tenant, 1/512 in a cluster)", b.client.InputLimit()))
 	}
 	if hasSlack(b.data) {
 		if err := b.hold(len(b.data)); err != nil {

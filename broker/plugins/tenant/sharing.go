@@ -217,15 +217,16 @@ func examineDisk(host *broker.Host) []diagnose.Finding {
 	if len(unlimited) > 3 {
 		names += fmt.Sprintf(" and %d more", len(unlimited)-3)
 	}
-	fits, reservable := host.QuotaCapacity()
 	besides := host.Ledger().DiskLimits(limited) // nothing is reserved against these
+	room := host.QuotaCapacity(besides)
+	fits, reservable := room.Alone, room.Reservable
 	f := diagnose.Finding{Check: "tenants", What: "max_queued_bytes", State: diagnose.Warning, Remedy: "give each tenant a max_queued_bytes"}
 	switch {
 	case fits >= 0 && sum > fits:
 		f.Text = fmt.Sprintf("the tenants may queue %d MB together, and the disk has room for %d MB, so their amounts are not guaranteed", sum>>20, fits>>20)
-	case fits >= 0 && besides > fits-sum:
-		f.Text = fmt.Sprintf("the tenants may queue %d MB and store %d MB in spools, dead letters, streams and retained messages, and the disk has room for %d MB, "+
-			"so their amounts are not guaranteed", sum>>20, besides>>20, fits>>20)
+	case fits >= 0 && sum > room.Beside:
+		f.Text = fmt.Sprintf("the tenants may queue %d MB and store %d MB in spools, dead letters, streams and retained messages, beside which the disk has room "+
+			"for %d MB of queues, so their amounts are not guaranteed", sum>>20, besides>>20, room.Beside>>20)
 		f.Remedy = "lower max_queued_bytes, max_retained_bytes, or the max_bytes of their sinks, bridges, streams, work queues and delayed messages, or use a larger disk"
 		return []diagnose.Finding{f}
 	case fits >= 0 && sum > reservable && len(unlimited) > 0:
@@ -237,8 +238,8 @@ func examineDisk(host *broker.Host) []diagnose.Finding {
 	default:
 		return nil
 	}
-	if advised := fits - besides; advised>>20 > 0 {
-		f.Remedy += fmt.Sprintf(", with a sum of at most %d MB, or use a larger disk", advised>>20)
+	if room.Beside>>20 > 0 {
+		f.Remedy += fmt.Sprintf(", with a sum of at most %d MB, or use a larger disk", room.Beside>>20)
 	} else if fits >= 0 {
 		f.Remedy = "free some space or use a larger disk, and then " + f.Remedy
 	}

@@ -18,7 +18,7 @@ import (
 // The kinds of records. Values are part of the protocol. A name is that of format.SessionName.
 //
 //	kind             log       key                          value
-//	LiveRoute        volatile  mountpoint 0 share 0 filter  QoS, members online; for sessions without expiry
+//	LiveRoute        volatile  mountpoint 0 share 0 filter  QoS, members online or subscriptions; for sessions without expiry
 //	PersistentRoute  durable   the same                     the same, for persistent sessions
 //	Subscription     durable   name 0 filter                options; read if the session's node is removed
 //	Claim            durable   name                         none: the node is creating that session; or the epoch of its fence

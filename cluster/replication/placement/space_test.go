@@ -242,11 +242,11 @@ func TestMachine_SnapshotRoom(t *testing.T) {
 		if w.DiskRoom(pressure.HasQuota) < 0 || w.DiskRoom(pressure.NoTenant) >= 0 {
 			t.Error("no room is kept, or not only from tenants")
 		}
-		if fits, _ := w.QuotaCapacity(0); fits != 0 {
+		if fits := w.QuotaCapacity(0, 0).Alone; fits != 0 {
 			t.Errorf("quotas of %d bytes fit into the margin", fits)
 		}
 		w.SetDisk(6<<30, 1<<30)
-		if fits, _ := w.QuotaCapacity(0); fits != 1<<30 {
+		if fits := w.QuotaCapacity(0, 0).Alone; fits != 1<<30 {
 			t.Errorf("quotas of %d bytes fit; want a quarter of 4 GB, for three replicas and a snapshot", fits)
 		}
 	})
