@@ -270,17 +270,10 @@ const commitPause = 20 * time.Millisecond
 // whenCommitted calls publish when the batches of an account, which may be nil, have room. It admits one caller at a time, and is
 // for publishers that have no connection to pause, and for heavy messages.
 func whenCommitted(ctx context.Context, a *tenancy.Account, publish func()) error {
-	if a != nil {
-		select {
-		case a.Publishing <- struct{}{}:
-			defer a.Publishing.Unlock()
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	if err := a.AwaitCommits(ctx); err != nil {
+	if err := a.BeginTurn(ctx); err != nil {
 		return err
 	}
+	defer a.EndTurn()
 	publish()
 	return nil
 }
@@ -350,17 +343,19 @@ func workCost(p []byte) int64 {
 
 // The stored deliveries of a message are one commit, for which each needs about deliveryBytes of memory. A tenant's message gets
 // memory_limit divided by fanoutShare. All clients wait for that commit, so it has at most maxFanout, which takes about a second.
+// In a cluster it is also written to the journals of three replicas, and each machine has those of three nodes.
 const (
-	deliveryBytes = 1 << 10
-	fanoutShare   = 4
-	maxFanout     = 250_000
+	deliveryBytes    = 1 << 10
+	fanoutShare      = 4
+	maxFanout        = 250_000
+	maxClusterFanout = 60_000
 )
 
 // maxGroups is the number of share groups for such a message. Each can need its own copy, in a queue or on a link.
 const maxGroups = 1000
 
 var errFanout = fmt.Errorf("conn: the message has more receivers on a node than a tenant may have (one for each 4 kB of memory_limit, "+
-	"at most %d, and %d share groups): use several topics or QoS 0", maxFanout, maxGroups)
+	"at most %d or in a cluster %d, and %d share groups): use several topics or QoS 0", maxFanout, maxClusterFanout, maxGroups)
 
 // exceedsFanout reports whether a QoS 1 or 2 message must be refused with errFanout.
 func (s *Server) exceedsFanout(m *mqtt.Message, b *router.Batch) bool {
@@ -374,7 +369,7 @@ func (s *Server) TooWide(mountpoint string, deliveries int) bool {
 		return false
 	}
 	_, limit := s.Pressure.Memory()
-	return deliveries > maxFanout || limit > 0 && int64(deliveries) > limit/fanoutShare/deliveryBytes
+	return deliveries > maxFanout || deliveries > maxClusterFanout && s.Pressure.Clustered() || limit > 0 && int64(deliveries) > limit/fanoutShare/deliveryBytes
 }
 
 // LimitFanout lowers the QoS of a message that has no publisher to refuse to 0, if it exceedsFanout.

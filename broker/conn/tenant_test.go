@@ -373,6 +373,9 @@ func TestTenant_LimitsOfOneCommit(t *testing.T) {
 		if size := b.Server.TenantMessageSize("acme"); size != 16<<20 || b.Server.TooWide("acme", 250_000) || !b.Server.TooWide("acme", 250_001) {
 			t.Errorf("a message may have %d bytes, or another number of receivers than 250,000", size)
 		}
+		if b.Pressure.SetClustered(); b.Server.TooWide("acme", 60_000) || !b.Server.TooWide("acme", 60_001) {
+			t.Error("the limit in a cluster is not 60,000")
+		}
 		for range 5001 {
 			b.Router.Subscribe("acme", mqtt.Subscription{Filter: "wide", QoS: mqtt.AtLeastOnce}, &discard{}, false)
 		}

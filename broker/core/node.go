@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/hook/span"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/retry"
@@ -159,27 +161,48 @@ const dueDeliveries = 5000
 // dueAdmitted is their size in bytes for queues that may refuse. All are checked before the first is queued, so they may exceed a limit by as much.
 const dueAdmitted = 256 << 10
 
+// beginDue begins the turn of an account, which may be nil, at a time when the node could acknowledge a message.
+func (n *Node) beginDue(ctx context.Context, account *tenancy.Account) error {
+	s := n.broker.Server
+	for {
+		if err := account.BeginTurn(ctx); err != nil {
+			return err
+		}
+		err := s.Store.Refuses(true)
+		if err == nil && s.Permits != nil {
+			err = s.Permits(packet.TypePublish)
+		}
+		if err == nil && (s.Lease == nil || s.Lease.Held()) {
+			return nil
+		}
+		account.EndTurn()
+		if err == nil {
+			err = s.Lease.Wait(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
 // PublishDue publishes some of the entries of a lane, in the commit that removes them, and returns
 // their number. Those that their publisher may no longer publish are dropped. Expiry intervals begin now.
 // It waits for the commits of the lane's tenant. It returns an error while the node could not acknowledge a client's message,
 // or while the next message would take the tenant beyond its share of the disk, or its publisher would be refused for a queue.
 func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 	b := n.broker
-	err := cmp.Or(b.Server.InTenantTurn(ctx, lane.Mountpoint, func() {}), b.Store.Refuses(true))
-	if err == nil && b.Server.Permits != nil {
-		err = b.Server.Permits(packet.TypePublish)
-	}
-	if lease := b.Server.Lease; err == nil && lease != nil && !lease.Held() {
-		err = lease.Wait(ctx)
-	}
+	account := b.Tenants.Of(lane.Mountpoint)
+	err := n.beginDue(ctx, account)
 	if err != nil {
 		return 0, err
 	}
+	endTurn := sync.OnceFunc(account.EndTurn)
+	defer endTurn()
 	published, deliveries, matches := 0, 0, new(router.Batch)
 	var growth, admitted int64
 	var noRoom error
 	var pause time.Duration
-	tenant := b.Tenants.Of(lane.Mountpoint) != nil
+	tenant := account != nil
 	fits := func(e spool.Entry) bool {
 		if deliveries >= dueDeliveries || admitted >= dueAdmitted {
 			return false
@@ -219,9 +242,11 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 		committed := make(chan error, 1)
 		batch.Store.Then(func(err error) { committed <- err })
 		batch.Submit(b.Router, b.Store, func(error) {})
+		endTurn()
 		batch.Flush(now, b.Router)
 		return <-committed
 	})
+	endTurn()
 	retry.Sleep(ctx, pause)
 	if published == 0 {
 		return 0, cmp.Or(err, noRoom)

@@ -27,9 +27,12 @@ func (w *Watch) SetClustered() {
 	}
 }
 
+// Clustered reports whether SetClustered was called. w may be nil.
+func (w *Watch) Clustered() bool { return w != nil && w.clustered.Load() }
+
 // PublishShare returns the divisor of memory_limit that gives PacketLimits.Publish. w may be nil.
 func (w *Watch) PublishShare() int64 {
-	if w != nil && w.clustered.Load() {
+	if w.Clustered() {
 		return packetShare * clusterStores
 	}
 	return packetShare

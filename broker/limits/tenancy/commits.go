@@ -49,6 +49,31 @@ func (a *Account) AwaitCommits(ctx context.Context) error {
 	return nil
 }
 
+// BeginTurn takes Publishing and calls AwaitCommits. Unless it returns the error of ctx, the caller calls EndTurn as soon as it has
+// submitted its messages. It returns at once for nil.
+func (a *Account) BeginTurn(ctx context.Context) error {
+	if a == nil {
+		return nil
+	}
+	select {
+	case a.Publishing <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	err := a.AwaitCommits(ctx)
+	if err != nil {
+		a.EndTurn()
+	}
+	return err
+}
+
+// EndTurn ends the turn of BeginTurn. It does nothing for nil.
+func (a *Account) EndTurn() {
+	if a != nil {
+		a.Publishing.Unlock()
+	}
+}
+
 // MaxKey is the length in bytes of a tenant's topic filters and retained topics. They are keys in the
 // stores of all nodes, whose indexes and manifests repeat them.
 const MaxKey = 2 << 10

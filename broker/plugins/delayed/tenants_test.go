@@ -12,7 +12,10 @@ import (
 	"github.com/lunemq/lunemq/broker/core"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/spool"
+	"github.com/lunemq/lunemq/broker/store"
 )
 
 // TestTenantDelaysNoOther: the due messages of a tenant wait for its commits, or for its share of the disk. Those of another
@@ -60,4 +63,36 @@ func TestTenantDelaysNoOther(t *testing.T) {
 			check("acme", sent["acme"])
 		})
 	}
+}
+
+// observer is a subscriber that calls a function for each delivery.
+type observer struct {
+	router.Subscriber
+	delivered func()
+}
+
+func (*observer) Key() mqtt.SessionKey {
+	return mqtt.SessionKey{Mountpoint: "acme", ClientID: "observer"}
+}
+
+func (o *observer) Deliver(_ time.Time, run *packet.Burst, _ mqtt.Delivery, _ mqtt.Readiness, _ *store.Batch) (int, bool) {
+	o.delivered()
+	return run.Count, false
+}
+
+// TestTenantRoutesInItsTurn: a due message may have very many receivers, like that of a client at the same moment.
+func TestTenantRoutesInItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, brokertest.Options{})
+		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+		turn, held := b.Tenants.Of("acme").Publishing, make(chan bool, 1)
+		b.Router.Subscribe("acme", mqtt.Subscription{Filter: "a"}, &observer{delivered: func() { held <- len(turn) == 1 }}, false)
+		b.Inject(&mqtt.Message{Mountpoint: "acme", Topic: prefix + "1/a", QoS: mqtt.AtLeastOnce})
+		if !<-held {
+			t.Error("the message is routed outside the turn")
+		}
+		if synctest.Wait(); len(turn) != 0 {
+			t.Error("the turn has not ended")
+		}
+	})
 }
