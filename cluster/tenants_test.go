@@ -391,7 +391,7 @@ func TestTenants_FanoutAtTheReceiver(t *testing.T) {
 func TestTenants_FanoutOfAnotherNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, acme, _ := twoTenants(t, "memory_limit=100MB")
-		const receivers = 13_100 // half of the limit, and a little more
+		const receivers = 3400 // half of the limit, and a little more
 		s := &tally{counts: new([3]int)}
 		for _, step := range []struct {
 			filter  string

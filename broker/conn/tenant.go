@@ -343,19 +343,18 @@ func workCost(p []byte) int64 {
 
 // The stored deliveries of a message are one commit, for which each needs about deliveryBytes of memory. A tenant's message gets
 // memory_limit divided by fanoutShare. All clients wait for that commit, so it has at most maxFanout, which takes about a second.
-// In a cluster it is also written to the journals of three replicas, and each machine has those of three nodes.
+// Both are divided by pressure.Watch.Stores.
 const (
-	deliveryBytes    = 1 << 10
-	fanoutShare      = 4
-	maxFanout        = 250_000
-	maxClusterFanout = 60_000
+	deliveryBytes = 1 << 10
+	fanoutShare   = 4
+	maxFanout     = 250_000
 )
 
 // maxGroups is the number of share groups for such a message. Each can need its own copy, in a queue or on a link.
 const maxGroups = 1000
 
 var errFanout = fmt.Errorf("conn: the message has more receivers on a node than a tenant may have (one for each 4 kB of memory_limit, "+
-	"at most %d or in a cluster %d, and %d share groups): use several topics or QoS 0", maxFanout, maxClusterFanout, maxGroups)
+	"at most %d, a quarter of that in a cluster, and %d share groups): use several topics or QoS 0", maxFanout, maxGroups)
 
 // exceedsFanout reports whether a QoS 1 or 2 message must be refused with errFanout.
 func (s *Server) exceedsFanout(m *mqtt.Message, b *router.Batch) bool {
@@ -369,7 +368,8 @@ func (s *Server) TooWide(mountpoint string, deliveries int) bool {
 		return false
 	}
 	_, limit := s.Pressure.Memory()
-	return deliveries > maxFanout || deliveries > maxClusterFanout && s.Pressure.Clustered() || limit > 0 && int64(deliveries) > limit/fanoutShare/deliveryBytes
+	stored := int64(deliveries) * s.Pressure.Stores()
+	return stored > maxFanout || limit > 0 && stored > limit/fanoutShare/deliveryBytes
 }
 
 // LimitFanout lowers the QoS of a message that has no publisher to refuse to 0, if it exceedsFanout.

@@ -373,8 +373,8 @@ func TestTenant_LimitsOfOneCommit(t *testing.T) {
 		if size := b.Server.TenantMessageSize("acme"); size != 16<<20 || b.Server.TooWide("acme", 250_000) || !b.Server.TooWide("acme", 250_001) {
 			t.Errorf("a message may have %d bytes, or another number of receivers than 250,000", size)
 		}
-		if b.Pressure.SetClustered(); b.Server.TooWide("acme", 60_000) || !b.Server.TooWide("acme", 60_001) {
-			t.Error("the limit in a cluster is not 60,000")
+		if b.Pressure.SetClustered(); b.Server.TooWide("acme", 62_500) || !b.Server.TooWide("acme", 62_501) {
+			t.Error("the limit in a cluster is not 62,500")
 		}
 		for range 5001 {
 			b.Router.Subscribe("acme", mqtt.Subscription{Filter: "wide", QoS: mqtt.AtLeastOnce}, &discard{}, false)
@@ -468,7 +468,7 @@ func TestTenant_WorkersWaitForCommits(t *testing.T) {
 
 func TestRedeem_ReleasesThePermit(t *testing.T) {
 	b := brokertest.Start(t, brokertest.Options{})
-	names := strings.Repeat("x", 60_000)
+	names := strings.Repeat("x", 62_500)
 	stored := weak.Make(unsafe.StringData(names))
 	m := &mqtt.Message{Mountpoint: names[:1], Topic: names[1:2], Publisher: mqtt.SessionKey{Mountpoint: names[2:3], ClientID: names[3:4]},
 		Permit: &mqtt.Permit{Request: mqtt.Request{Topic: "x"}}}

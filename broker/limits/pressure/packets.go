@@ -27,16 +27,16 @@ func (w *Watch) SetClustered() {
 	}
 }
 
-// Clustered reports whether SetClustered was called. w may be nil.
-func (w *Watch) Clustered() bool { return w != nil && w.clustered.Load() }
+// Stores returns about how many stores on this machine keep their own copies of a commit: 1, or more in a cluster. w may be nil.
+func (w *Watch) Stores() int64 {
+	if w != nil && w.clustered.Load() {
+		return clusterStores
+	}
+	return 1
+}
 
 // PublishShare returns the divisor of memory_limit that gives PacketLimits.Publish. w may be nil.
-func (w *Watch) PublishShare() int64 {
-	if w.Clustered() {
-		return packetShare * clusterStores
-	}
-	return packetShare
-}
+func (w *Watch) PublishShare() int64 { return packetShare * w.Stores() }
 
 // Expansion is how many times more memory a SUBSCRIBE or another control packet can take than a
 // PUBLISH of the same size. Each topic filter of a few bytes becomes several structures.
