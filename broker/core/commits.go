@@ -19,6 +19,10 @@ const readsPerWrite = 4
 // lookupBytes is the charge for finding a stored message, which takes the store several times as long as appending one.
 const lookupBytes = 512
 
+// deletionBytes is the charge for deleting a session. Its range of keys slows all reads until it is compacted, and in a cluster every
+// node deletes its records.
+const deletionBytes = 8 << 10
+
 // Commit implements store.Committer.
 func (m commitMeter) Commit(b *store.Batch, done func(error)) {
 	if len(m.tenants.All()) == 0 {
@@ -38,6 +42,8 @@ func (m commitMeter) Commit(b *store.Batch, done func(error)) {
 		switch op := &b.Ops[i]; op.Kind {
 		case store.Complete, store.Assign, store.Release:
 			charge(op.Key.Mountpoint, lookupBytes+int(op.Reads)/readsPerWrite)
+		case store.DeleteSession:
+			charge(op.Key.Mountpoint, deletionBytes)
 		case store.Append:
 			appends[op.Entry.Message.Mountpoint]++
 		}

@@ -88,8 +88,8 @@ func (c *Client) FinishSeries(x *EndSeries) {
 // maxRewriteWait bounds AwaitRewrite, because a review of all sessions serves other tenants too.
 const maxRewriteWait = time.Second
 
-// AwaitRewrite is called before a large record or will is stored again by one of a few goroutines. It waits for room in the tenant's commits.
-// Called without any lock.
+// AwaitRewrite is called before one of a few goroutines ends a session, or stores its record or will again. It may do that for all
+// sessions of a tenant, so it waits while that is Backlogged. For large records it waits for room in the commits. Called without any lock.
 func (c *Client) AwaitRewrite() {
 	a := c.reg.Tenants.Of(c.key.Mountpoint)
 	if !a.Overcommitted(0) {
@@ -98,7 +98,7 @@ func (c *Client) AwaitRewrite() {
 	c.Lock()
 	large := !c.dead && c.HasLargeRecords(true)
 	c.Unlock()
-	for end := time.Now().Add(maxRewriteWait); large && a.Overcommitted(0) && time.Now().Before(end); {
+	for end := time.Now().Add(maxRewriteWait); (large && a.Overcommitted(0) || a.Backlogged()) && time.Now().Before(end); {
 		time.Sleep(10 * time.Millisecond)
 	}
 }
