@@ -407,46 +407,40 @@ func TestTenant_LimitsOfOneCommit(t *testing.T) {
 	})
 }
 
-// slowStore completes its commits after a delay, and notes the most deletions of sessions that it has had at a time.
+// slowStore leaves it to the test to complete the commits that delete a session.
 type slowStore struct {
 	store.Store
-	mu            sync.Mutex
-	waiting, most int
+	deletions chan func()
 }
 
 func (s *slowStore) Commit(b *store.Batch, done func(error)) {
-	if !slices.ContainsFunc(b.Ops, func(op store.Op) bool { return op.Kind == store.DeleteSession }) {
+	if slices.ContainsFunc(b.Ops, func(op store.Op) bool { return op.Kind == store.DeleteSession }) {
+		s.Store.Commit(b, func(err error) { s.deletions <- func() { done(err) } })
+	} else {
 		s.Store.Commit(b, done)
-		return
 	}
-	count := func(n int) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.waiting += n
-		s.most = max(s.most, s.waiting)
-	}
-	count(1)
-	s.Store.Commit(b, func(err error) {
-		time.AfterFunc(50*time.Millisecond, func() {
-			count(-1)
-			done(err)
-		})
-	})
 }
 
 // TestTenant_SessionsExpireInTurns: the commits of all other clients would wait behind them.
 func TestTenant_SessionsExpireInTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		st := &slowStore{Store: memstore.New()}
+		st := &slowStore{memstore.New(), make(chan func(), 2000)}
 		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Store: st, Set: []string{"listener.tcp.default.mountpoint=acme"}})
 		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
 		for i := range 2000 {
 			c, _ := b.Connect(packet.Connect{ClientID: strconv.Itoa(i), SessionExpiry: 60, HasSessionExpiry: true})
 			c.Close()
 		}
-		<-time.After(2 * time.Minute)
-		if n := b.Registry.Len(); n != 0 || st.most == 0 || st.most > 800 {
-			t.Errorf("%d sessions are left, and %d were deleted at a time", n, st.most)
+		most := 0
+		for range 2000 {
+			timetest.Sleep(50 * time.Millisecond)
+			most = max(most, len(st.deletions))
+			for range len(st.deletions) {
+				(<-st.deletions)()
+			}
+		}
+		if n := b.Registry.Len(); n != 0 || most == 0 || most > 800 {
+			t.Errorf("%d sessions are left, and %d were deleted at a time", n, most)
 		}
 	})
 }
