@@ -135,6 +135,7 @@ func TestIntegration_RustKit(t *testing.T) {
 
 	v, _ := publishPayload(r, "other", "")
 	expect(v.Decision == hook.Next, "true")
+	r.logged("cancelled true false", "timer 7 true true false") // the panic may discard the instance that has the timer
 	source, _ := os.ReadFile("testdata/rustkit/src/lib.rs")
 	before, _, _ := strings.Cut(string(source), "on purpose")
 	v, _ = publishPayload(r, "panic", "")
@@ -145,5 +146,5 @@ func TestIntegration_RustKit(t *testing.T) {
 		}
 	}
 	h.OnMessageAcked(&hook.Ack{Client: c, Message: hooktest.Message(), QoS: 1})
-	r.logged("acked [true, false, true, true, true, true]", "cancelled true false", "timer 7 true true false")
+	r.logged("acked [true, false, true, true, true, true]")
 }
