@@ -500,8 +500,8 @@ func (s *Server) Unstorable(qos mqtt.QoS, remembers func() bool, m *mqtt.Message
 	if err := s.MayRetain(m); err != nil {
 		return err
 	}
-	if s.exceedsFanout(m, b) {
-		return errFanout
+	if err := s.CheckFanout(m, b); err != nil {
+		return err
 	}
 	err := s.Store.Refuses(true)
 	if err != nil && (qos != mqtt.ExactlyOnce || !remembers()) {

@@ -23,6 +23,20 @@ func (s *Server) diverted(m *mqtt.Message) bool {
 	return is
 }
 
+// asDelivered returns m, or for a diverted message a copy with its final topic.
+func (s *Server) asDelivered(m *mqtt.Message) *mqtt.Message {
+	if !special(m) {
+		return m
+	}
+	_, target, is := s.Router.SplitDiverted(m.Topic)
+	if !is {
+		return m
+	}
+	final := *m
+	final.Topic = target
+	return &final
+}
+
 // mayPublishDiverted is MayPublish for a message whose topic name is head + target. It sets the message's Permit.
 func (s *Server) mayPublishDiverted(ctx context.Context, chain *hook.Chain, q *hook.Publish,
 	head, target string) (hook.Verdict, *hook.PublishResult) {

@@ -608,7 +608,7 @@ func NewTrusted(s *Server, name string) *Trusted {
 // Publish routes a message without blocking. Like a client that has read CONNACK, it lowers the QoS to
 // max_qos and clears RETAIN if retain_available is off. It returns a *Refusal for a message above the
 // limits on size and topic depth, and for one of QoS 1 or 2 while its tenant's commits are far behind, sooner with many receivers.
-// With RETAIN that gets QoS 0 instead, as by Server.LimitFanout, which applies too. The caller must not change m afterwards.
+// With RETAIN that gets QoS 0 instead, as by Server.limitFanout, which applies too. The caller must not change m afterwards.
 func (t *Trusted) Publish(now time.Time, m *mqtt.Message) error {
 	m.Owner = mqtt.Principal{} // m may be derived from the message of a client
 	if err := t.prepare(m); err != nil {
@@ -619,7 +619,7 @@ func (t *Trusted) Publish(now time.Time, m *mqtt.Message) error {
 		var scratch router.Batch
 		switch {
 		case !a.FarBehind() || a.Uncommitted.Load() < maxTrustedBacklog && s.Router.Candidates(m, &scratch) < wideWill:
-			s.LimitFanout(m, &scratch)
+			s.limitFanout(m, &scratch)
 		case m.Retain: // the old value would stay
 			s.lowerQoS(m, errBehind)
 		default:

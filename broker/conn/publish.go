@@ -213,7 +213,11 @@ func (in *reader) acceptAndSubmit(pub *publication, byTopic bool) {
 // isHeavy reports whether a message alone may use up what a tenant can have in commits, or needs much memory for the list of its
 // receivers. Neither is known to the tenant's other goroutines in time, so each processor could otherwise route such a message.
 func (in *reader) isHeavy(m *mqtt.Message) bool {
-	return len(m.Payload)+len(m.Properties) >= tenancy.MaxCommitLoad || in.conn.srv.Router.FanoutExceeds(m, tenantDeliveries, &in.batch)
+	srv := in.conn.srv
+	if m.QoS > mqtt.AtMostOnce {
+		m = srv.asDelivered(m) // as in CheckFanout
+	}
+	return len(m.Payload)+len(m.Properties) >= tenancy.MaxCommitLoad || srv.Router.FanoutExceeds(m, tenantDeliveries, &in.batch)
 }
 
 // askPlugins shows a detached message to the plugins, and applies their changes. It returns false if the message is not

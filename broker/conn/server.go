@@ -313,14 +313,14 @@ func (s *Server) route(now time.Time, info *hook.Client, m *mqtt.Message, will *
 	routed, publish := router.BorrowBatch(), s.Router.Publish
 	routed.Store, routed.NoAck = *b, true
 	if will != nil {
-		s.LimitFanout(m, routed)
+		s.limitFanout(m, routed)
 		m, publish = s.Router.AmendWill(now, m), s.Router.PublishViaHandoff
 		routed.Stamp = router.Stamp{Clock: will.Clock, Will: true}
 	}
 	traced := s.Spans.Start(now, m)
 	traced.Authorized(&routed.Store)
 	deliveries = publish(now, m, routed)
-	s.Pressure.AddReceived(m.Size() + (len(routed.Store.Ops)-len(b.Ops))*deliveryBytes) // no input has told of it
+	s.Pressure.AddReceived(m.Size() + (len(routed.Store.Ops)-len(b.Ops))*pressure.DeliveryBytes) // no input has told of it
 	traced.Routed(deliveries, &routed.Store)
 	traced.End()
 	*b = routed.Store

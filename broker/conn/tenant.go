@@ -341,41 +341,37 @@ func workCost(p []byte) int64 {
 	return workerBytes + cost
 }
 
-// The stored deliveries of a message are one commit, for which each needs about deliveryBytes of memory. A tenant's message gets
-// memory_limit divided by fanoutShare. All clients wait for that commit, so it has at most maxFanout, which takes about a second.
-// Both are divided by pressure.Watch.Stores.
-const (
-	deliveryBytes = 1 << 10
-	fanoutShare   = 4
-	maxFanout     = 250_000
-)
-
-// maxGroups is the number of share groups for such a message. Each can need its own copy, in a queue or on a link.
+// maxGroups is the number of share groups for a QoS 1 or 2 message of a tenant. Each can need its own copy, in a queue or on a link.
 const maxGroups = 1000
 
-var errFanout = fmt.Errorf("conn: the message has more receivers on a node than a tenant may have (one for each 4 kB of memory_limit, "+
-	"at most %d, a quarter of that in a cluster, and %d share groups): use several topics or QoS 0", maxFanout, maxGroups)
+// errFanout is wrapped by the errors of CheckFanout.
+var errFanout = errors.New("conn: the message has too many receivers")
 
-// exceedsFanout reports whether a QoS 1 or 2 message must be refused with errFanout.
-func (s *Server) exceedsFanout(m *mqtt.Message, b *router.Batch) bool {
-	return s.Tenants.Of(m.Mountpoint) != nil &&
-		(s.TooWide(m.Mountpoint, max(s.Router.Fanout(m, b), s.Router.RemoteFanout(m, b))) || s.Router.Groups(m, b) > maxGroups)
-}
-
-// TooWide is router.Router.TooWide.
-func (s *Server) TooWide(mountpoint string, deliveries int) bool {
-	if s.Tenants.Of(mountpoint) == nil {
-		return false
+// CheckFanout returns an error if a QoS 1 or 2 message of a tenant has more receivers on a node than its max_receivers. Those of a
+// delayed message are the present ones of its final topic. Time and memory are limited by max_receivers.
+func (s *Server) CheckFanout(m *mqtt.Message, b *router.Batch) error {
+	if s.Tenants.Of(m.Mountpoint) == nil {
+		return nil
 	}
-	_, limit := s.Pressure.Memory()
-	stored := int64(deliveries) * s.Pressure.Stores()
-	return stored > maxFanout || limit > 0 && stored > limit/fanoutShare/deliveryBytes
+	m = s.asDelivered(m)
+	most := s.Tenants.MaxReceivers(m.Mountpoint)
+	switch {
+	case s.Router.FanoutExceeds(m, most, b) || s.Router.RemoteFanout(m, b) > most:
+		return fmt.Errorf("%w: more than %d on a node; use several topics or QoS 0, or raise the tenant's max_receivers", errFanout, most)
+	case s.Router.Groups(m, b) > maxGroups:
+		return fmt.Errorf("%w: more than %d share groups; use several topics or QoS 0", errFanout, maxGroups)
+	}
+	return nil
 }
 
-// LimitFanout lowers the QoS of a message that has no publisher to refuse to 0, if it exceedsFanout.
-func (s *Server) LimitFanout(m *mqtt.Message, b *router.Batch) {
-	if m.QoS > mqtt.AtMostOnce && s.exceedsFanout(m, b) {
-		s.lowerQoS(m, errFanout)
+// limitFanout lowers the QoS of a message to 0 if CheckFanout fails. It is for messages that can neither be refused nor wait, and
+// that no publisher has an acknowledgement for. A delayed message can wait when it is due.
+func (s *Server) limitFanout(m *mqtt.Message, b *router.Batch) {
+	if m.QoS == mqtt.AtMostOnce || s.diverted(m) {
+		return
+	}
+	if err := s.CheckFanout(m, b); err != nil {
+		s.lowerQoS(m, err)
 	}
 }
 
@@ -387,13 +383,13 @@ func (s *Server) AdmitDerived(m *mqtt.Message, b *router.Batch) bool {
 			"reason", refusal.Reason)
 		return false
 	}
-	s.LimitFanout(m, b)
+	s.limitFanout(m, b)
 	return true
 }
 
 func (s *Server) lowerQoS(m *mqtt.Message, why error) {
 	m.QoS = mqtt.AtMostOnce
-	s.Log.Warn("a will, delayed message or message of a plugin is published with QoS 0", "mountpoint", m.Mountpoint,
+	s.Log.Warn("a will or a message of a plugin is published with QoS 0", "mountpoint", m.Mountpoint,
 		"client_id", m.Publisher.ClientID, "err", why)
 }
 

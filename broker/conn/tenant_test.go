@@ -370,10 +370,10 @@ func TestTenant_LimitsOfOneCommit(t *testing.T) {
 		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Pressure: pressure.NewFixed(0, 256<<30),
 			Set: []string{"listener.tcp.default.mountpoint=acme"}})
 		b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
-		if size := b.Server.TenantMessageSize("acme"); size != 16<<20 || b.Server.TooWide("acme", 250_000) || !b.Server.TooWide("acme", 250_001) {
+		if size := b.Server.TenantMessageSize("acme"); size != 16<<20 || b.Tenants.MaxReceivers("acme") != 250_000 {
 			t.Errorf("a message may have %d bytes, or another number of receivers than 250,000", size)
 		}
-		if b.Pressure.SetClustered(); b.Server.TooWide("acme", 62_500) || !b.Server.TooWide("acme", 62_501) {
+		if b.Pressure.SetClustered(); b.Tenants.MaxReceivers("acme") != 62_500 {
 			t.Error("the limit in a cluster is not 62,500")
 		}
 		for range 5001 {

@@ -212,6 +212,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		Replaceable: p.Pressure.Replaceable}
 	if !p.failedOver {
 		b.Tenants.AbsentNodes, b.Tenants.DiskRest, b.Tenants.ProcessorTime = b.Ledger.AbsentNodes, p.Pressure.DiskRest, p.Pressure.ProcessorTime
+		b.Tenants.DefaultReceivers = p.Pressure.TenantReceivers
 		p.Pressure.SetQuotas(b.quotas)
 	}
 	clustered := func() bool { return p.failedOver || p.Shared != nil && p.Shared.Clustered() }
@@ -240,7 +241,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.Server = &conn.Server{Router: b.Router, Store: p.Store, StoreReader: p.Store, Metrics: b.Metrics, Log: p.Log.With("area", "clients"),
 		Settings: &b.settings, Chain: chain, Pressure: p.Pressure, Tenants: b.Tenants, Reauthorize: b.reauthorizeClient,
 		Spans: new(span.Hub), GrantsChanged: b.grantsChanged, Listeners: func() []*hook.ListenerInfo { return b.Listeners.infos() }}
-	b.Router.AdmitDerived, b.Router.TooWide = b.Server.AdmitDerived, b.Server.TooWide
+	b.Router.AdmitDerived, b.Router.MaxReceivers = b.Server.AdmitDerived, b.Tenants.MaxReceivers
 	b.Router.Account = b.Tenants.Of
 	b.Registry = registry.New(registry.Deps{
 		Store: p.Store, Metrics: b.Metrics, Chain: chain, Tenants: b.Tenants, Ledger: b.Ledger,

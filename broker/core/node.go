@@ -188,7 +188,8 @@ func (n *Node) beginDue(ctx context.Context, account *tenancy.Account) error {
 // PublishDue publishes some of the entries of a lane, in the commit that removes them, and returns
 // their number. Those that their publisher may no longer publish are dropped. Expiry intervals begin now.
 // It waits for the commits of the lane's tenant. It returns an error while the node could not acknowledge a client's message,
-// or while the next message would take the tenant beyond its share of the disk, or its publisher would be refused for a queue.
+// or while the next message would take the tenant beyond its share of the disk, or its publisher would be refused for a queue or
+// for the number of its receivers.
 func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 	b := n.broker
 	account := b.Tenants.Of(lane.Mountpoint)
@@ -211,8 +212,16 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 			growth += int64(max(0, b.Router.RecordedBytes(e.Message)-e.Message.Size())) // the space of the entry becomes free
 			noRoom = b.Ledger.CheckDisk(lane.Mountpoint, ledger.Mountpoint(lane.Mountpoint), growth)
 		}
+		if noRoom == nil && e.Message.QoS > mqtt.AtMostOnce {
+			if err := b.Server.CheckFanout(e.Message, matches); err != nil {
+				noRoom = fmt.Errorf("message %s: %w", e.ID, err)
+			}
+		}
+		if noRoom != nil {
+			return false
+		}
 		receivers := b.Router.Fanout(e.Message, matches)
-		if tenant && noRoom == nil && e.Message.QoS > mqtt.AtMostOnce {
+		if tenant && e.Message.QoS > mqtt.AtMostOnce {
 			noRoom = b.Server.CheckQueues(e.Message, matches)
 			if matches.Admitted() {
 				admitted += int64(receivers * e.Message.Size())
@@ -229,7 +238,6 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 			if !b.Server.Redeem(&m) {
 				continue
 			}
-			b.Server.LimitFanout(&m, &batch)
 			m.ID = 0
 			if !m.Expires.IsZero() {
 				m.Expires = m.Expires.Add(now.Sub(due[i].Due))

@@ -17,7 +17,7 @@ const clusterStores = 4
 // messages at a time: each reader and compaction has one from each table.
 const TenantPacketShare = 256
 
-// MaxTenantPacket is the largest PUBLISH of a tenant in bytes, whatever the memory. All clients wait for its commit.
+// MaxTenantPacket is the largest PUBLISH of a tenant in bytes, however high memory_limit is. All clients wait for its commit.
 const MaxTenantPacket = 16 << 20
 
 // SetClustered records that the machine is part of a cluster. w may be nil.
@@ -65,4 +65,23 @@ func (w *Watch) Packets() PacketLimits {
 	}
 	return PacketLimits{Publish: max(minPacket, limit/w.PublishShare()), Tenant: min(max(minPacket, limit/TenantPacketShare), MaxTenantPacket),
 		Control: max(minPacket, limit/controlShare), Receiving: receiving}
+}
+
+// DeliveryBytes is about the memory that a commit needs for each delivery of a message.
+const DeliveryBytes = 1 << 10
+
+// The stored deliveries of a message are one commit, which gets memory_limit divided by fanoutShare. All clients wait for it, so it
+// has at most maxFanout, which takes about a second. Both are divided by Stores.
+const (
+	fanoutShare = 4
+	maxFanout   = 250_000
+)
+
+// TenantReceivers returns the default of a tenant's max_receivers, at least 1. w may be nil.
+func (w *Watch) TenantReceivers() int {
+	most := int64(maxFanout)
+	if _, limit := w.Memory(); limit > 0 {
+		most = min(most, limit/fanoutShare/DeliveryBytes)
+	}
+	return int(max(1, most/w.Stores()))
 }

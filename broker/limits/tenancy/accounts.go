@@ -24,11 +24,12 @@ type Limits struct {
 	SessionExpiry time.Duration
 	WhenFull      WhenFull // Unlimited = that of the broker
 	Memory        int64    // in ledger.Ledger.TenantMemory
+	Receivers     int64    // of one QoS 1 or 2 message; Unlimited = Accounts.DefaultReceivers
 }
 
 // NoLimits returns limits that are all Unlimited.
 func NoLimits() Limits {
-	return Limits{Unlimited, Unlimited, Unlimited, Unlimited, Unlimited, Unlimited, Unlimited}
+	return Limits{Unlimited, Unlimited, Unlimited, Unlimited, Unlimited, Unlimited, Unlimited, Unlimited}
 }
 
 // Accounts has the accounts of all tenants. Safe for concurrent use; its locks are leaves. The zero value has none, and
@@ -40,6 +41,8 @@ type Accounts struct {
 	DiskRest func() time.Duration
 	// ProcessorTime returns the CPU time of the process so far, or 0. The same rules apply.
 	ProcessorTime func() time.Duration
+	// DefaultReceivers returns Limits.Receivers for tenants that have none, at least 1. The same rules apply.
+	DefaultReceivers func() int
 
 	all       atomic.Pointer[map[string]*Account] // immutable
 	mu        sync.Mutex                          // serializes Update
@@ -96,6 +99,18 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 	}
 	s.maxMemory.Store(total)
 	s.all.Store(&all)
+}
+
+// MaxReceivers returns how many subscriptions on one node a QoS 1 or 2 message of a mountpoint may match, at least 1.
+func (s *Accounts) MaxReceivers(mountpoint string) int {
+	a := s.Of(mountpoint)
+	if n := a.Limits().Receivers; n != Unlimited {
+		return int(max(1, n))
+	}
+	if a == nil || s.DefaultReceivers == nil {
+		return math.MaxInt
+	}
+	return s.DefaultReceivers()
 }
 
 // TotalMaxMemory returns the sum of Limits.Memory for the tenants that have that limit.

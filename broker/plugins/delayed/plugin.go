@@ -13,6 +13,7 @@ import (
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/conf"
 	"github.com/lunemq/lunemq/conf/value"
+	"github.com/lunemq/lunemq/telemetry/alarm"
 	"github.com/lunemq/lunemq/telemetry/metric"
 )
 
@@ -93,17 +94,37 @@ func (p *plugin) Reload(context.Context) error {
 	return nil
 }
 
+// AlarmOverdue is raised for a mountpoint whose next message could not be published for overdueAfter.
+var AlarmOverdue = alarm.New(alarm.Entry{Text: "delayed_overdue", Number: 99, Severity: alarm.Warning, Subject: "mountpoint",
+	Help:    "Delayed messages are due but cannot be published. They are kept, and later ones of their mountpoint wait behind them. Clears when the first is published or cancelled.",
+	Remedy:  "remove the cause that the alarm names, or cancel the first message with delayed delete",
+	Command: "delayed show"})
+
+const overdueAfter = 5 * time.Second
+
+// Alarms implements broker.AlarmProvider.
+func (*plugin) Alarms() []alarm.Name { return []alarm.Name{AlarmOverdue} }
+
 // run publishes the messages of a node when they are due.
 func (p *plugin) run(ctx context.Context, n *broker.Node) {
+	var failing sync.Map // by mountpoint: the time of the first error of a series
 	n.Schedule(name).Dispatch(ctx, func(lane *spool.Lane) error {
 		published, err := n.PublishDue(ctx, lane)
 		if err == nil {
 			p.published.Inc(int64(published))
+			if _, was := failing.LoadAndDelete(lane.Mountpoint); was {
+				p.host.Alarms.Clear(AlarmOverdue, lane.Mountpoint)
+			}
+		} else if since, _ := failing.LoadOrStore(lane.Mountpoint, time.Now()); ctx.Err() == nil && time.Since(since.(time.Time)) >= overdueAfter {
+			p.host.Alarms.Raise(AlarmOverdue, lane.Mountpoint, fmt.Sprintf("delayed messages of %s cannot be published: %v", n.Name(), err))
 		}
 		return err
 	}, func(mountpoint string, err error) {
 		p.host.Log.Warn("delayed messages are due but cannot be published yet; they are kept", "node", n.Name(), "mountpoint", mountpoint, "err", err)
 	})
+	for mountpoint := range failing.Range {
+		p.host.Alarms.Clear(AlarmOverdue, mountpoint.(string))
+	}
 }
 
 // Metrics implements broker.MetricProvider. The backlog and the refusals are those of the spool.

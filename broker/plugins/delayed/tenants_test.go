@@ -2,6 +2,7 @@ package delayed
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -16,6 +17,7 @@ import (
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
 // TestTenantDelaysNoOther: the due messages of a tenant wait for its commits, or for its share of the disk. Those of another
@@ -95,4 +97,52 @@ func TestTenantRoutesInItsTurn(t *testing.T) {
 			t.Error("the turn has not ended")
 		}
 	})
+}
+
+// TestTooManyReceivers: the publisher is refused, and a message that was acknowledged before waits with its QoS, like the later ones.
+func TestTooManyReceivers(t *testing.T) {
+	for _, remedy := range []string{"raise", "cancel"} {
+		synctest.Test(t, func(t *testing.T) {
+			b := start(t, brokertest.Options{Set: []string{"listener.tcp.default.mountpoint=acme"}})
+			limit := func(n int64) {
+				l := tenancy.NoLimits()
+				l.Receivers = n
+				b.Tenants.Update(map[string]*tenancy.Limits{"acme": &l})
+			}
+			overdue := func() bool {
+				<-time.After(10 * time.Second)
+				return slices.ContainsFunc(b.Alarms.Active(), func(a alarm.Alarm) bool { return a.Name == AlarmOverdue && a.Subject == "acme" })
+			}
+			pub, subs := connect(b, "pub"), []*brokertest.Client{connect(b, "a"), connect(b, "b")}
+			limit(1)
+			subs[0].Subscribe(mqtt.AtLeastOnce, "#")
+			for _, topic := range []string{"wide", "narrow"} {
+				if ack := send(pub, prefix+"1/"+topic, ""); ack.Code.IsError() {
+					t.Fatalf("%s: %v", topic, ack.Code)
+				}
+			}
+			subs[1].Subscribe(mqtt.AtLeastOnce, "wide")
+			if ack := send(pub, prefix+"1/wide", ""); ack.Code != mqtt.QuotaExceeded {
+				t.Errorf("with too many receivers: %v", ack.Code)
+			}
+			if !overdue() || b.Node.Schedule(name).Stats().Entries != 2 {
+				t.Fatalf("%d messages wait, with the alarms %v", b.Node.Schedule(name).Stats().Entries, b.Alarms.Active())
+			}
+			if remedy == "cancel" {
+				if _, err := b.Node.Schedule(name).Delete(t.Context(), "acme", func(e *spool.Entry) bool { return e.Message.Topic == "wide" }); err != nil {
+					t.Fatal(err)
+				}
+			} else {
+				limit(2)
+				for _, c := range subs {
+					if m := c.Take(); m.Topic != "wide" || m.QoS != mqtt.AtLeastOnce {
+						t.Errorf("got %s with QoS %d", m.Topic, m.QoS)
+					}
+				}
+			}
+			if m := subs[0].Take(); m.Topic != "narrow" || overdue() {
+				t.Errorf("%s: got %s, with the alarms %v", remedy, m.Topic, b.Alarms.Active())
+			}
+		})
+	}
 }

@@ -42,6 +42,8 @@ var limits = []limit{
 		func(n int64) any { return tenancy.WhenFull(n).String() }, "default"},
 	{"max_memory", "memory of its connections, sessions, subscriptions and other data on each node, such as 200MB; more is refused",
 		func(l *tenancy.Limits) *int64 { return &l.Memory }, parseSize, plain, unlimited},
+	{"max_receivers", "subscriptions on each node that one of its QoS 1 or 2 messages may match; all tenants wait while such a message is stored",
+		func(l *tenancy.Limits) *int64 { return &l.Receivers }, parseCount(1), plain, "default"},
 }
 
 func plain(n int64) any { return n }

@@ -533,6 +533,23 @@ func TestDoctorAddsUpMaxMemory(t *testing.T) {
 	expect(false)
 }
 
+func TestMaxReceivers(t *testing.T) {
+	p := tenant.Plugin()
+	b := brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{p}, Pressure: pressure.NewFixed(0, 256<<20)})
+	says(t, b, "tenant add mountpoint=acme", "Done")
+	for _, x := range []struct {
+		value  string
+		want   int
+		warned bool
+	}{{"10", 10, false}, {"100000", 100_000, true}, {"default", 65_536, false}} {
+		says(t, b, "tenant set mountpoint=acme max_receivers="+x.value, "Done")
+		findings := fmt.Sprint(p.(broker.Examiner).Examine(t.Context(), b.Host.Config()))
+		if got := b.Tenants.MaxReceivers("acme"); got != x.want || strings.Contains(findings, "max_receivers") != x.warned {
+			t.Errorf("%s: the limit is %d, and doctor reports %s", x.value, got, findings)
+		}
+	}
+}
+
 // TestShareGroupAboveTheQuota: a connected member gets the messages of another one, although the tenant stays above max_queued_bytes until
 // it has taken them.
 func TestShareGroupAboveTheQuota(t *testing.T) {

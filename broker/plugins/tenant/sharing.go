@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -169,7 +170,24 @@ func (p *plugin) Examine(_ context.Context, cfg *conf.Result) (list []diagnose.F
 			warn(setting+" admits anybody to the tenant "+l.Mountpoint, anonymousRemedy)
 		}
 	}
-	return slices.Concat(list, examinePinned(host, cfg), examineMemory(host), examineDisk(host))
+	return slices.Concat(list, examinePinned(host, cfg), examineMemory(host), examineReceivers(host), examineDisk(host))
+}
+
+// examineReceivers reports the tenants whose max_receivers is above the default. host may be nil.
+func examineReceivers(host *broker.Host) (list []diagnose.Finding) {
+	if host == nil {
+		return nil
+	}
+	tenants := host.Tenants()
+	for _, mountpoint := range slices.Sorted(maps.Keys(tenants.All())) {
+		if n, safe := tenants.MaxReceivers(mountpoint), tenants.DefaultReceivers(); n > safe {
+			list = append(list, diagnose.Finding{Check: "tenants", What: "max_receivers", State: diagnose.Warning,
+				Text: fmt.Sprintf("a message of %s may have %d receivers on a node; with more than %d it can stall other tenants for seconds, or exceed memory_limit",
+					mountpoint, n, safe),
+				Remedy: "unless you trust the tenant, run tenant set mountpoint=" + mountpoint + " max_receivers=default"})
+		}
+	}
+	return list
 }
 
 // examineMemory reports a memory_limit that leaves no room for the minimum amounts that every tenant gets, or for their max_memory. host may be nil.

@@ -312,10 +312,10 @@ func (b *Batch) deliver(now time.Time, burst *packet.Burst, s Subscriber, d mqtt
 	return n
 }
 
-// tooWide is Router.TooWide for the last message that was matched.
+// tooWide reports whether the last message that was matched exceeds Router.MaxReceivers.
 func (b *Batch) tooWide() bool {
 	r := b.matched.by
-	return r != nil && r.TooWide != nil && r.TooWide(b.matched.mountpoint, len(b.result.Plain)+len(b.result.Groups))
+	return r != nil && r.MaxReceivers != nil && len(b.result.Plain)+len(b.result.Groups) > r.MaxReceivers(b.matched.mountpoint)
 }
 
 // delivery applies the options of a subscription. ok is false if No Local excludes the message.

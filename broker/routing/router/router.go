@@ -37,10 +37,10 @@ type Subscriber interface {
 type Router struct {
 	// AdmitDerived, if set before the first message, reports whether the result of an Interceptor's Derive is published. It may change it.
 	AdmitDerived func(m *mqtt.Message, b *Batch) bool
-	// TooWide, if set before the first message, reports whether a mountpoint may not store so many deliveries of one message.
-	// If such a message is routed all the same, each session gets it once, whatever its overlapping subscriptions.
+	// MaxReceivers, if set before the first message, returns how many deliveries of one message a mountpoint may store.
+	// If a message with more is routed all the same, each session gets it once, whatever its overlapping subscriptions.
 	// Subscriptions do not upgrade such a message from QoS 0.
-	TooWide func(mountpoint string, deliveries int) bool
+	MaxReceivers func(mountpoint string) int
 	// Account, if set before the first message, returns the account of a tenant, or nil. It selects the mountpoints for IsRouting.
 	Account func(mountpoint string) *tenancy.Account
 	// Postpone, if set before the first message, is for the messages that other nodes or offline members pass on.

@@ -20,6 +20,7 @@ import (
 	"github.com/lunemq/lunemq/broker/plugins/acl"
 	"github.com/lunemq/lunemq/broker/plugins/ban"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
+	"github.com/lunemq/lunemq/broker/plugins/delayed"
 	"github.com/lunemq/lunemq/broker/plugins/jwt"
 	"github.com/lunemq/lunemq/broker/plugins/ldap"
 	"github.com/lunemq/lunemq/broker/plugins/passwd"
@@ -166,6 +167,10 @@ func causes(x *traffic) map[alarm.Name][2]func() {
 		x.client(packet.Connect{}).Publish(packet.Publish{Topic: "open/old", QoS: 1})
 		x.Admin(x.t, "config", "reset", "stream.old.topic")
 	}
+	holdDelayed := func() {
+		x.client(packet.Connect{}).Publish(packet.Publish{Topic: "$delayed/3/open/late", QoS: 1})
+		x.Admin(x.t, "set", "min_free_disk=100%")
+	}
 	loseClient := func() {
 		x.Admin(x.t, "set", "presence.p.clients=watched", "presence.p.alarm_after=1")
 		x.client(packet.Connect{ClientID: "watched"}).Close()
@@ -173,6 +178,7 @@ func causes(x *traffic) map[alarm.Name][2]func() {
 	return map[alarm.Name][2]func(){
 		presence.AlarmMissing:         {loseClient, admin("config", "reset", "presence.p.clients", "presence.p.alarm_after")},
 		probe.AlarmFailing:            {admin("set", "probe.enabled=on", "probe.timeout=1", "min_free_disk=100%"), admin("set", "probe.enabled=off", "min_free_disk=1GB")},
+		delayed.AlarmOverdue:          {holdDelayed, admin("set", "min_free_disk=1")},
 		stream.AlarmUnused:            {removeStream, admin("stream", "purge", "name=old")},
 		alarm.SpoolFilling:            {spool("backlog", "http://127.0.0.1:1/", strings.Repeat("x", 1000)), nil},
 		alarm.SpoolFull:               {nothing, nil}, // by the one before
