@@ -57,7 +57,9 @@ func TestLater_Expiry(t *testing.T) {
 		scenario.Isolate(x, 1)
 		scenario.Retain(t, three, "replaced", "new")
 		scenario.Sleep(time.Minute)
-		x.Node(1).Router.PurgeExpired(time.Now(), x.Node(1).Store, func(error) {})
+		if n, err := x.Node(1).Router.PurgeExpired(t.Context(), time.Now(), "", x.Node(1).Store); n != 2 || err != nil {
+			t.Errorf("%d purged, %v", n, err)
+		}
 		scenario.HealAndExpectRetained(t, x, "replaced=new")
 	})
 }

@@ -428,6 +428,25 @@ func TestTenants_UpgradeWithinFanout(t *testing.T) {
 	})
 }
 
+// TestTenants_ExpiredSessionIsNotResumed: it may still exist, because a tenant's sessions end in turns.
+func TestTenants_ExpiredSessionIsNotResumed(t *testing.T) {
+	for node := 1; node <= 2; node++ {
+		synctest.Test(t, func(t *testing.T) {
+			x, _, _ := twoTenants(t)
+			connect := packet.Connect{Version: mqtt.V5, ClientID: "acme-late", SessionExpiry: 5, HasSessionExpiry: true}
+			c, _ := x.Node(1).Connect(connect)
+			c.Close()
+			turn := make(chan struct{})
+			defer close(turn)
+			x.Node(1).Tenants.Of("acme").Timers.Go(func() { <-turn })
+			scenario.Sleep(6 * time.Second)
+			if _, ack := x.Node(node).Connect(connect); ack.SessionPresent || ack.Code != mqtt.Success {
+				t.Errorf("at node %d: %+v", node, ack)
+			}
+		})
+	}
+}
+
 func TestTenants_OffersShareAGoroutine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, acme, _ := twoTenants(t)

@@ -439,7 +439,7 @@ func TestTenant_SessionsExpireInTurns(t *testing.T) {
 				(<-st.deletions)()
 			}
 		}
-		if n := b.Registry.Len(); n != 0 || most == 0 || most > 800 {
+		if n := b.Registry.Len(); n != 0 || most == 0 || most > 200 {
 			t.Errorf("%d sessions are left, and %d were deleted at a time", n, most)
 		}
 	})

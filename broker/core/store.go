@@ -1,13 +1,16 @@
 package core
 
 import (
+	"context"
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/beat"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/telemetry/alarm"
@@ -215,14 +218,33 @@ func deletes(ops []store.Op, key mqtt.SessionKey) bool {
 // purgeInterval is the time between two searches for expired retained messages.
 const purgeInterval = 5 * time.Minute
 
-// purge removes expired retained messages until the broker stops.
+// purge removes expired retained messages until the broker stops. A tenant's can take long, so each has its own goroutine.
 func (b *Broker) purge() {
 	tick := time.NewTicker(purgeInterval)
 	defer tick.Stop()
+	ctx, cancel := context.WithCancel(context.Background())
+	var purges sync.WaitGroup
+	var running sync.Map // by mountpoint
+	defer purges.Wait()
+	defer cancel()
+	others := make(tenancy.Semaphore, 1)
 	for {
 		select {
 		case now := <-tick.C:
-			b.Router.PurgeExpired(now, b.Store, func(error) {})
+			b.Router.Retained().Sweep()
+			for _, mountpoint := range b.Router.Retained().Expiring() {
+				if _, begun := running.LoadOrStore(mountpoint, true); begun {
+					continue
+				}
+				purges.Go(func() {
+					defer running.Delete(mountpoint)
+					if b.Tenants.Of(mountpoint) == nil {
+						others.Lock()
+						defer others.Unlock()
+					}
+					_, _ = b.Router.PurgeExpired(ctx, now, mountpoint, b.Store) // the store reports its failure, and the next round continues
+				})
+			}
 		case <-b.stopping:
 			return
 		}

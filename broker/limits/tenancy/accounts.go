@@ -173,6 +173,8 @@ type Account struct {
 	later     Queue
 	pacer     Pacer
 	work      workMeter
+	// backgroundCredit is the number of units that pass AwaitBackground without a wait.
+	backgroundCredit atomic.Int64
 }
 
 // farBehind is twice the bytes of Uncommitted at which publishers pause.

@@ -36,17 +36,42 @@ func (a *Account) Overcommitted(more int) bool {
 // so they cannot starve that work. It is false for nil.
 func (a *Account) Backlogged() bool { return a != nil && a.CommitLoad() >= 3*MaxCommitLoad/2 }
 
+// commitPoll is the time between two checks of CommitLoad.
+const commitPoll = 2 * time.Millisecond
+
 // AwaitCommits waits while the tenant is Overcommitted, or returns the error of ctx. It returns at once for nil.
 func (a *Account) AwaitCommits(ctx context.Context) error {
-	const pause = 2 * time.Millisecond
 	for a.Overcommitted(0) {
 		select {
-		case <-time.After(pause):
+		case <-time.After(commitPoll):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 	return nil
+}
+
+// BackgroundPage is the least number of units of background work that a tenant does in a second, unless it is Backlogged.
+const BackgroundPage = 256
+
+// backgroundLoad is the CommitLoad from which background work waits. Deletions cost the stores of all nodes much more than their size.
+const backgroundLoad = 1 << 20
+
+// BackgroundWaits reports whether AwaitBackground may wait. It is false for nil.
+func (a *Account) BackgroundWaits() bool { return a.Overcommitted(MaxCommitLoad - backgroundLoad) }
+
+// AwaitBackground is called before work that no client pauses for, such as expiry. A unit is about the deletion of one record. It waits
+// sooner than AwaitCommits, but for a second at most, so that the tenant's publishers cannot stop that work. It returns at once for nil.
+func (a *Account) AwaitBackground(ctx context.Context, units int) {
+	if !a.BackgroundWaits() || !a.Backlogged() && a.backgroundCredit.Add(-int64(units)) >= 0 {
+		return
+	}
+	for end := time.Now().Add(time.Second); a.BackgroundWaits() && ctx.Err() == nil; time.Sleep(commitPoll) {
+		if !time.Now().Before(end) {
+			a.backgroundCredit.Store(int64(BackgroundPage - units))
+			return
+		}
+	}
 }
 
 // BeginTurn takes Publishing and calls AwaitCommits. Unless it returns the error of ctx, the caller calls EndTurn as soon as it has

@@ -126,9 +126,10 @@ func (p *pair) all() {
 		}
 	}
 	var page []*mqtt.Message
-	var cursor Cursor
-	for more := true; more; {
-		page, cursor, more = p.store.Expired(epoch, cursor, 3, page)
+	for _, mountpoint := range p.store.Expiring() {
+		for cursor, more := (Cursor{}), true; more; {
+			page, cursor, more = p.store.Expired(epoch, mountpoint, cursor, 3, page)
+		}
 	}
 	for _, m := range page {
 		if !m.Expired(epoch) || !p.store.DeleteIf(m) || p.store.DeleteIf(m) {

@@ -108,13 +108,26 @@ func (sp *space) pageLocked(now time.Time, filter, from string, cursor Cursor, l
 	return dst, cursor, more
 }
 
-// Expired appends to dst up to limit messages of all mountpoints that have expired at now.
+// Expiring returns the mountpoints that have messages with an expiry, in order.
+func (s *Store) Expiring() (mountpoints []string) {
+	for sp := s.spaceFrom(""); sp != nil; sp = s.spaceFrom(sp.mountpoint + "\x00") {
+		sp.mu.RLock()
+		if sp.expiring > 0 {
+			mountpoints = append(mountpoints, sp.mountpoint)
+		}
+		sp.mu.RUnlock()
+	}
+	return mountpoints
+}
+
+// Expired appends to dst up to limit messages of a mountpoint that have expired at now.
 // Otherwise it works like Page. DeleteIf deletes them.
 //
 // Spec: MQTT 5.0 §3.3.2.3.3.
-func (s *Store) Expired(now time.Time, cursor Cursor, limit int, dst []*mqtt.Message) (out []*mqtt.Message,
+func (s *Store) Expired(now time.Time, mountpoint string, cursor Cursor, limit int, dst []*mqtt.Message) (out []*mqtt.Message,
 	next Cursor, more bool) {
-	return s.scan(cursor, limit, dst, func(sp *space) bool { return sp.expiring > 0 }, func(e *entry) bool { return e.expired(now) })
+	cursor.mountpoint = mountpoint
+	return s.scan(cursor, limit, dst, func(sp *space) bool { return sp.mountpoint == mountpoint }, func(e *entry) bool { return e.expired(now) })
 }
 
 // Each calls f for each message, including expired ones, by mountpoint and topic levels, until f
@@ -137,16 +150,12 @@ func (s *Store) From(cursor Cursor, f func(*mqtt.Message) bool) {
 
 const eachPage = 256
 
-// scan appends up to limit messages that want selects, of the mountpoints that in selects.
+// scan appends up to limit messages that want selects. It ends at the first mountpoint for which in is false.
 func (s *Store) scan(cursor Cursor, limit int, dst []*mqtt.Message, in func(*space) bool, want func(*entry) bool) (out []*mqtt.Message,
 	next Cursor, more bool) {
 	full, made, spent := len(dst)+max(limit, 1), messageAllocator{}, 0
-	for sp := s.spaceFrom(cursor.mountpoint); sp != nil && !more; sp = s.spaceFrom(sp.mountpoint + "\x00") {
+	for sp := s.spaceFrom(cursor.mountpoint); sp != nil && !more && in(sp); sp = s.spaceFrom(sp.mountpoint + "\x00") {
 		sp.mu.RLock()
-		if !in(sp) {
-			sp.mu.RUnlock()
-			continue
-		}
 		from := ""
 		if cursor.moved && cursor.mountpoint == sp.mountpoint {
 			from = after(cursor.topic)

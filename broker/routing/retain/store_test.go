@@ -89,8 +89,10 @@ func TestPage_Expired(t *testing.T) {
 		t.Errorf("%d messages, more = %v; want 1250 of 1667 that have not expired", len(page), more)
 	}
 	var gone []*mqtt.Message
-	for cursor, more := (Cursor{}), true; more; {
-		gone, cursor, more = s.Expired(epoch, cursor, 100, gone)
+	for _, mountpoint := range s.Expiring() {
+		for cursor, more := (Cursor{}), true; more; {
+			gone, cursor, more = s.Expired(epoch, mountpoint, cursor, 100, gone)
+		}
 	}
 	if len(gone) != 1250 {
 		t.Fatalf("%d expired, want 1250", len(gone))

@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
@@ -45,8 +46,15 @@ func Commands(r *Router, node string, st store.Committer, tenants *tenancy.Accou
 		},
 		{
 			Path: "retain delete-expired", Columns: []string{"expired"}, Doc: "Delete expired retained messages now instead of within five minutes", Changes: true,
-			Run: func(context.Context, *admin.Call) (admin.Result, error) {
-				n := r.PurgeExpired(time.Now(), st, func(error) {})
+			Run: func(ctx context.Context, _ *admin.Call) (admin.Result, error) {
+				n := 0
+				for _, mountpoint := range r.retained.Expiring() {
+					k, err := r.PurgeExpired(ctx, time.Now(), mountpoint, st)
+					n += k
+					if err != nil {
+						return nil, fmt.Errorf("deleted %d retained messages, then failed: %w", n, err)
+					}
+				}
 				return admin.Table{Columns: []string{"expired"}, Rows: [][]any{{n}}}, nil
 			},
 		},

@@ -1,40 +1,62 @@
 package router
 
 import (
+	"context"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// purgePage is the number of retained messages per commit.
-const purgePage = 256
+// purgeRest is how many times as long as a commit has taken a tenant's purge rests afterwards. Compactions and replicas do most of the work later.
+const purgeRest = 3
 
-// PurgeExpired deletes retained messages that have expired at now, also from st, and returns their
-// number. Expired messages are not sent in any case.
+// PurgeExpired deletes the retained messages of a mountpoint that have expired at now, also from st, and returns their number, also after
+// an error of the store or of ctx. Millions may expire together, so it has one small commit in progress at a time, and pauses for the
+// commits of a tenant. Expired messages are not sent in any case.
 //
 // Spec: MQTT 5.0 §3.3.2.3.3.
-func (r *Router) PurgeExpired(now time.Time, st store.Committer, done func(error)) (n int) {
-	r.retained.Sweep()
+func (r *Router) PurgeExpired(ctx context.Context, now time.Time, mountpoint string, st store.Committer) (n int, err error) {
 	var page []*mqtt.Message
 	var cursor retain.Cursor
-	for more := true; more; {
-		page, cursor, more = r.retained.Expired(now, cursor, purgePage, page[:0])
+	var rest time.Duration
+	for more := true; more && err == nil; {
+		page, cursor, more = r.retained.Expired(now, mountpoint, cursor, tenancy.BackgroundPage, page[:0])
+		if len(page) == 0 {
+			continue
+		}
+		if r.isTenant(mountpoint) {
+			retry.Sleep(ctx, rest)
+			r.Account(mountpoint).AwaitBackground(ctx, len(page))
+		}
+		began := time.Now()
 		var b store.Batch
+		var replicated []*mqtt.Message
 		for _, m := range page {
 			if r.replicates(m.Topic) {
-				if r.cluster.retained.Expire(m) {
-					n++
-				}
+				replicated = append(replicated, m)
 			} else if r.retained.DeleteIf(m) {
 				b.Add(store.Op{Kind: store.DropRetained, Message: m})
 				n++
 			}
 		}
-		if !b.Empty() {
-			b.Submit(st, done)
+		if len(replicated) > 0 {
+			n += r.cluster.retained.Expire(replicated, b.AddDependency())
 		}
+		if b.Empty() {
+			continue
+		}
+		stored := make(chan error, 1)
+		b.Submit(st, func(err error) { stored <- err })
+		select {
+		case err = <-stored:
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+		rest = purgeRest * time.Since(began)
 	}
-	return n
+	return n, err
 }

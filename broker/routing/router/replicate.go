@@ -25,9 +25,9 @@ type Replicator interface {
 	AwaitStamp(client mqtt.SessionKey, ended func() bool) (Stamp, error)
 	// Flush submits all earlier writes to the store. The caller holds no lock.
 	Flush()
-	// Expire deletes m if it is still the retained message of its topic, and reports whether it was. The caller
-	// holds no lock.
-	Expire(m *mqtt.Message) bool
+	// Expire deletes those of some messages of one mountpoint that are still the retained message of their topic, and returns their
+	// number. It calls stored with the result of their commit. The caller holds no lock.
+	Expire(list []*mqtt.Message, stored func(error)) int
 }
 
 // Stamp orders the write of a retained message among those of other nodes. The zero value stands for the present.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/session"
@@ -85,22 +86,19 @@ func (c *Client) FinishSeries(x *EndSeries) {
 	}
 }
 
-// maxRewriteWait bounds AwaitRewrite, because a review of all sessions serves other tenants too.
-const maxRewriteWait = time.Second
-
 // AwaitRewrite is called before one of a few goroutines ends a session, or stores its record or will again. It may do that for all
-// sessions of a tenant, so it waits while that is Backlogged. For large records it waits for room in the commits. Called without any lock.
+// sessions of a tenant, so it calls tenancy.Account.AwaitBackground. Called without any lock.
 func (c *Client) AwaitRewrite() {
-	a := c.reg.Tenants.Of(c.key.Mountpoint)
-	if !a.Overcommitted(0) {
+	a, units := c.reg.Tenants.Of(c.key.Mountpoint), 1
+	if !a.BackgroundWaits() {
 		return
 	}
 	c.Lock()
-	large := !c.dead && c.HasLargeRecords(true)
-	c.Unlock()
-	for end := time.Now().Add(maxRewriteWait); (large && a.Overcommitted(0) || a.Backlogged()) && time.Now().Before(end); {
-		time.Sleep(10 * time.Millisecond)
+	if !c.dead && c.HasLargeRecords(true) {
+		units = tenancy.BackgroundPage
 	}
+	c.Unlock()
+	a.AwaitBackground(c.reg.Abandoned(), units)
 }
 
 // Refused gives messages of share groups that the client may not receive to other members, see session.Drop.ForOtherMember.

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -149,6 +150,29 @@ func (r *Registry) runDue() {
 		} else {
 			r.due(now, c)
 		}
+	}
+}
+
+// fewSubscriptions are removed in about a millisecond.
+const fewSubscriptions = 1000
+
+// ExpireIfDue ends the session of a tenant's client if it has expired, but still waits for its turn. It is called when the client
+// returns. With small, it leaves a session with many subscriptions to its timer. Called without any lock.
+//
+// Spec: MQTT 5.0 §3.1.2.11.2, §4.1.1 [MQTT-4.1.0-2].
+func (r *Registry) ExpireIfDue(now time.Time, key mqtt.SessionKey, small bool) {
+	if r.Tenants.Of(key.Mountpoint) == nil {
+		return
+	}
+	c := r.Get(key)
+	if c == nil {
+		return
+	}
+	c.Lock()
+	expired := !c.dead && c.away != nil && !c.away.expires.IsZero() && !now.Before(c.away.expires) && !(small && c.st.SubscriptionCount() > fewSubscriptions)
+	c.Unlock()
+	if expired {
+		r.due(now, c)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
@@ -82,6 +83,7 @@ func (o *Local) postpone(mountpoint string, x removal) bool {
 
 // nextTurn has some waiting removals published. A route gets the value that it has by then.
 func (o *Local) nextTurn(mountpoint string) {
+	o.node.Registry.Tenants.Of(mountpoint).AwaitBackground(o.node.Context, tenancy.BackgroundPage)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	r := o.removals[mountpoint]

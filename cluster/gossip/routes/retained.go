@@ -93,22 +93,32 @@ func (r *Retained) Write(change func() *mqtt.Message, at router.Stamp, stored fu
 func (r *Retained) Flush() { r.table.Publish() }
 
 // Expire implements router.Replicator. The deletion does not replace a later message that has not arrived yet.
-func (r *Retained) Expire(m *mqtt.Message) bool {
+func (r *Retained) Expire(list []*mqtt.Message, stored func(error)) (n int) {
 	r.table.Lock()
 	defer r.table.Unlock()
 	r.publish(time.Now())
-	p := place{m.Mountpoint, m.Topic}
-	r.mu.Lock()
-	deleted := r.pending[p] == nil && r.node.Router.Retained().DeleteIf(m)
-	r.mu.Unlock()
-	if deleted {
+	var cost int64
+	for _, m := range list {
+		p := place{m.Mountpoint, m.Topic}
+		r.mu.Lock()
+		deleted := r.pending[p] == nil && r.node.Router.Retained().DeleteIf(m)
+		r.mu.Unlock()
+		if !deleted {
+			continue
+		}
 		if has := r.table.Get(table.Retained, p.key()); has.Present {
 			r.table.Delete(true, table.Retained, p.key(), has.Stamp.Next())
 		}
 		r.store(p, nil)
+		n, cost = n+1, cost+tenancy.RecordCost(len(m.Topic))
 	}
+	if a := payer(r.node, list[0].Mountpoint); a != nil {
+		r.table.AfterCommit(a.ChargeCommit(cost, 0))
+	}
+	r.table.AfterCommit(stored)
 	r.table.Apply()
-	return deleted
+	r.node.Wake()
+	return n
 }
 
 // Unpublished reports whether the router has changes that the table lacks.

@@ -390,7 +390,9 @@ func (m *Migrator) awaitLiveRoutes(ctx context.Context, of membership.Node, upTo
 // message takes a message of package migration, also one of this node.
 func (m *Migrator) message(from membership.Node, msg *migration.Message) {
 	if msg.Type == migration.Ask {
-		if c := m.node.Registry.Get(format.ParseSession(msg.Client)); c != nil && m.stopping.Load() && c.Persistent() {
+		key := format.ParseSession(msg.Client)
+		m.node.Registry.ExpireIfDue(time.Now(), key, true) // all tenants use this goroutine
+		if c := m.node.Registry.Get(key); c != nil && m.stopping.Load() && c.Persistent() {
 			return // the next incarnation is asked again
 		} else if c != nil && (m.superseded(c, msg) || m.overtaken(msg)) {
 			refusal := migration.Message{Type: migration.Refused, Client: msg.Client, ID: msg.ID}
