@@ -217,6 +217,7 @@ func (c *Cluster) Run() (opened <-chan struct{}) {
 	c.node.Go(c.loop)
 	c.node.Go(c.members.StepAside)
 	c.node.Go(c.lease.Run)
+	c.node.Go(c.table.RunInheritance)
 	c.records.Start()
 	return c.sessions.Opened()
 }

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/clustertest"
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
@@ -56,6 +58,57 @@ func TestLeave_Retained(t *testing.T) {
 			scenario.Converge(x)
 			if got := scenario.Retained(x.Node(1), x.Node(2), x.Node(3)); got[0] != "changes=2 new=2 stays=1" || got[1] != got[0] || got[2] != got[0] {
 				t.Errorf("dead %v: when it is back: %q", dead, got)
+			}
+		})
+	}
+}
+
+// TestLeave_ManyRetained: the others copy them in small commits, also across a restart. No deletion is undone meanwhile, and a
+// node that joins serves no client without them.
+func TestLeave_ManyRetained(t *testing.T) {
+	const count = 5000
+	for _, event := range []string{"none", "restart", "join"} {
+		synctest.Test(t, func(t *testing.T) {
+			var watched atomic.Bool
+			x := clustertest.Open(t, 3, clustertest.Options{DiskLatency: 300 * time.Millisecond, Disk: func(b *store.Batch) {
+				if watched.Load() && len(b.Ops) > count/2 {
+					t.Errorf("%s: a commit has %d changes", event, len(b.Ops))
+				}
+			}})
+			for i := range count {
+				x.Node(3).Inject(&mqtt.Message{Topic: fmt.Sprint("t/", i), Payload: []byte("x"), Retain: true})
+			}
+			scenario.Converge(x)
+			x.Node(3).Kill()
+			nodes := []*clustertest.Node{x.Node(1), x.Node(2)}
+			watched.Store(event == "none")
+			if err := x.Node(1).TakeOut(x.Node(3)); err != nil {
+				t.Fatal(err)
+			}
+			x.Node(1).Inject(&mqtt.Message{Topic: fmt.Sprint("t/", count-1), Retain: true})
+			scenario.Sleep(time.Second)
+			if !x.Node(2).Cluster.Inheriting() {
+				t.Fatal("the copy has ended too soon for the test")
+			}
+			switch event {
+			case "restart":
+				x.Node(2).Kill()
+				x.Node(2).Start()
+			case "join":
+				n := x.Node(3)
+				n.Start()
+				n.Connect(packet.Connect{ClientID: "first", CleanStart: true})
+				if got := n.Router.Retained().Len(); got != count-1 {
+					t.Errorf("the new node serves with %d messages", got)
+				}
+				nodes = append(nodes, n)
+			}
+			scenario.Sleep(time.Minute)
+			scenario.Converge(x)
+			for _, n := range nodes {
+				if got := n.Router.Retained().Len(); got != count-1 || n.Cluster.Inheriting() {
+					t.Errorf("%s: %d messages, inheriting %v", event, got, n.Cluster.Inheriting())
+				}
 			}
 		})
 	}

@@ -33,7 +33,7 @@ func TestNewMember_WaitsForTheOthers(t *testing.T) {
 		x.Node(4).Blind(true)
 		x.Node(5).Start()
 		scenario.Sleep(30 * time.Second)
-		if !strings.Contains(log.String(), "serves no clients until it has reached all other members but one") {
+		if !strings.Contains(log.String(), "serves no clients until it has the records of all other members but one") {
 			t.Error("the node does not log why it waits")
 		}
 		c := scenario.SendConnect(t, x.Node(5), scenario.CleanStart)

@@ -371,6 +371,9 @@ func (c *Commands) unfinished() string {
 	if c.Recovery.RemovalPending() {
 		return "the messages that were queued for a removed node are still being passed on"
 	}
+	if c.inheriting() {
+		return "the retained messages of a former member are still being copied"
+	}
 	if c.Migrator.HasOrphans() {
 		return "no other node has taken the messages for the sessions of a removed node yet"
 	}
@@ -396,4 +399,10 @@ func (c *Commands) unfinished() string {
 		return fmt.Sprintf("messages for the sessions of this node may be queued on %[1]s, "+remedy, list[i].Name)
 	}
 	return "sessions are still migrating"
+}
+
+func (c *Commands) inheriting() bool {
+	c.Table.Lock()
+	defer c.Table.Unlock()
+	return c.Table.Inheriting()
 }

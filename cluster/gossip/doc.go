@@ -28,6 +28,8 @@
 //
 // A value that its writer has sent but not stored is taken over by the nodes that have it (gap.go).
 //
+// The retained messages of a node that leaves move to the logs of the others, in pages if they are many (members.go).
+//
 // Stamps and digests carry the cluster clock ([Clock]), so the wall clocks of the nodes need not agree.
 //
 // Read first: logs.go, then table.go and apply.go.

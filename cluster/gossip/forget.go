@@ -116,6 +116,7 @@ func (t *Table) forgetOne(now time.Time, l Log, s *logState, r Record) {
 	t.drop(l, s, r)
 	s.Forgot = max(s.Forgot, r.Seq)
 	if r.Kind&Shared != 0 && r.Op == Delete {
+		t.dropOrphaned(&r)
 		t.overrule(now, r.Stamp.Clock)
 		t.raiseFloor(r.Stamp.Epoch)
 	}
@@ -188,6 +189,9 @@ func (t *Table) accept(n Node, c Clock) {
 // clock or a number. The peer has received the log up to seen. A later write of an inherited kind stays: no
 // forgotten deletion knew of it.
 func (t *Table) giveUp(l Log, overruled Clock, seen, upTo Seq, kept map[recordKey]bool) {
+	for l.Durable && overruled != 0 && t.Inheriting() { // the forgotten deletions apply to these values too
+		t.Inherit()
+	}
 	var gone []Record
 	t.st.After(l, 0, func(r Record) bool {
 		unseen := r.Seq > seen && r.Stamp.Node == t.c.Self && t.c.Inherited != nil && t.c.Inherited(r.Kind)

@@ -12,10 +12,11 @@ type logState struct {
 	Marks
 	sum    uint64
 	puts   int
-	tombs  []tomb // deletions and withdrawals, by number
-	pruned int    // length of tombs after the last call of pruneTombs
-	reset  *reset // set while the log is sent from its beginning
-	newest Seq    // of the records that were stored; above Have while a reset is incomplete
+	tombs  []tomb  // deletions and withdrawals, by number
+	pruned int     // length of tombs after the last call of pruneTombs
+	reset  *reset  // set while the log is sent from its beginning
+	orphan *orphan // set if the writer has left
+	newest Seq     // of the records that were stored; above Have while a reset is incomplete
 	// lastTombs is the length of tombs after the last Tick.
 	lastTombs int
 	// behind is Have + 1 at the writer's last digest, so that 0 is none.

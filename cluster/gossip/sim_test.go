@@ -12,6 +12,8 @@ import (
 // world is a simulated cluster: nodes, disks, links and clocks, all driven by
 // one seed.
 type world struct {
+	keepsOrphans Node // it does not call Inherit
+
 	rand    *rand.Rand
 	now     time.Time
 	nodes   map[Node]*host
@@ -110,7 +112,8 @@ func (w *world) start(h *host) {
 	h.incarnation++
 	h.up, h.seen = true, map[string]Entry{}
 	h.t = New(h.clock(w), Config{Self: h.id, Incarnation: h.incarnation, Rand: rand.New(rand.NewPCG(w.rand.Uint64(), 2)), ForgetAfter: time.Minute, Page: 200,
-		Inherited: func(k Kind) bool { return k == kindKept }}, h.disk)
+		InheritPage: int(1 + h.incarnation%3),
+		Inherited:   func(k Kind) bool { return k == kindKept }}, h.disk)
 	for l := range h.t.logs {
 		h.disk.After(l, 0, func(r Record) bool {
 			h.look(l.Node, r.Kind, r.Key)
@@ -220,6 +223,10 @@ func (w *world) step(t *testing.T) {
 			continue
 		}
 		h.t.Tick(h.clock(w))
+		if h.t.Inheriting() && h.id != w.keepsOrphans && w.now.UnixMilli()%100 == 0 { // slow enough for faults to interfere
+			w.covered["inherit"]++
+			h.t.Inherit()
+		}
 		for _, o := range all {
 			h.t.Notify(func(n Node) { w.links[[2]Node{h.id, n}].woken = true })
 			if x := w.links[[2]Node{h.id, o.id}]; x != nil && x.open && len(x.queue) < 20 {

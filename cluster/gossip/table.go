@@ -21,6 +21,8 @@ type Config struct {
 	// Inherited reports whether the records of a shared kind stay after their writer has left the
 	// cluster; nil = no kind does.
 	Inherited func(Kind) bool
+	// InheritPage is the number of such records that one call of Members or Inherit copies from a log; 0 = 512.
+	InheritPage int
 	// Retains reports whether this node still stores what its durable value of a shared key stands for. Another node's deletion
 	// is then not forgotten, so that it is still there after a crash. It may be nil.
 	Retains func(k Kind, key string) bool
@@ -86,6 +88,7 @@ func New(now time.Time, c Config, st Storage) *Table {
 		panic(fmt.Sprintf("gossip: incomplete config %+v", c))
 	}
 	c.ForgetAfter, c.Page = cmp.Or(c.ForgetAfter, 24*time.Hour), cmp.Or(c.Page, 64<<10)
+	c.InheritPage = cmp.Or(c.InheritPage, 512)
 	t := &Table{
 		c:         c,
 		st:        st,

@@ -195,3 +195,39 @@ func TestMembers_Inherited(t *testing.T) {
 		}
 	}
 }
+
+// TestInherit_DeletedMeanwhile: a deletion is forgotten before the value that it has replaced is copied, or while a node with that value
+// is away. The value does not return.
+func TestInherit_DeletedMeanwhile(t *testing.T) {
+	for _, away := range []bool{false, true} {
+		w := newWorld(1, 3)
+		a, b, leaver := w.each()[0], w.each()[1], w.each()[2]
+		for i := range 20 {
+			leaver.t.Put(true, kindKept, fmt.Sprint("k", i), Stamp{Clock: leaver.t.Clock(w.now), Node: leaver.id}, []byte("v"))
+		}
+		w.settle(t)
+		if away {
+			w.stop(b, false)
+		}
+		w.stop(leaver, false)
+		delete(w.nodes, leaver.id)
+		w.keepsOrphans = b.id
+		w.membership()
+		for i := range 10 {
+			a.t.Delete(true, kindKept, fmt.Sprint("k", i), Stamp{Clock: a.t.Clock(w.now), Node: a.id})
+		}
+		for end := w.now.Add(90 * time.Second); w.now.Before(end); {
+			w.step(t)
+		}
+		for _, w.keepsOrphans = range []Node{b.id, 0} {
+			w.settle(t)
+		}
+		for _, h := range w.each() {
+			for i := range 20 {
+				if e := h.t.Get(kindKept, fmt.Sprint("k", i)); e.Present != (i >= 10) || h.t.Inheriting() {
+					t.Errorf("away %v: node %d has %+v for k%d", away, h.id, e, i)
+				}
+			}
+		}
+	}
+}

@@ -194,7 +194,9 @@ func (r *Retained) watch(changes []gossip.Change) {
 			r.node.Wake()
 		case x.Now.Node != r.node.Self || !x.Now.Present:
 			r.backup.observe(x.Key, &x.Now)
-			r.follow(placeOf(x.Key))
+			if moved := x.Before.Present && x.Now.Present && x.Before.Stamp == x.Now.Stamp && bytes.Equal(x.Before.Value, x.Now.Value); !moved {
+				r.follow(placeOf(x.Key))
+			}
 		}
 	}
 	r.resolveBackup()

@@ -137,6 +137,31 @@ func (t *Table) Sync(ctx context.Context) error {
 	}
 }
 
+// inheritRest is how many times as long as a commit has taken RunInheritance rests afterwards. Compactions, replicas and the other nodes
+// do most of the work later.
+const inheritRest = 2
+
+// RunInheritance calls Inherit until the node stops, with one commit in progress at a time.
+func (t *Table) RunInheritance() {
+	for t.Until(t.node.Context, t.Inheriting) == nil {
+		began, stored := time.Now(), make(chan error, 1)
+		t.Lock()
+		t.Inherit()
+		t.AfterCommit(func(err error) { stored <- err })
+		t.Apply()
+		t.Unlock()
+		t.node.Wake()
+		select {
+		case err := <-stored:
+			if err != nil && !t.node.Sleep(t.node.Context, time.Second) || !t.node.Sleep(t.node.Context, inheritRest*time.Since(began)) {
+				return
+			}
+		case <-t.node.Context.Done():
+			return
+		}
+	}
+}
+
 // Lock takes the lock.
 func (t *Table) Lock() { t.mu.Lock() }
 

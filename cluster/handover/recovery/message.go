@@ -17,6 +17,8 @@ type lineRequest struct {
 	Flush bool `cbor:"2,keyasint,omitempty"`
 	// Mountpoints limits Flush to their messages; empty = all. A member that does not know the field waits for all.
 	Mountpoints []string `cbor:"3,keyasint,omitempty"`
+	// Inherited makes the call wait until the member's own log has what it keeps of former members.
+	Inherited bool `cbor:"4,keyasint,omitempty"`
 }
 
 // lineAnswer is the answer to call.Line.

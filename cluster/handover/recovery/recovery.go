@@ -140,7 +140,7 @@ func (r *Recovery) LinkCut(n membership.Node) bool { return r.Probe(n) == Indire
 // line asks a member for the number above which its messages follow the records up to marks. It also waits
 // until this node has acknowledged the member's earlier messages in some mountpoints; nil = in all.
 func (r *Recovery) line(ctx context.Context, n membership.Node, marks table.Marks, mountpoints []string, f func(lineAnswer)) error {
-	return r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{marks, true, mountpoints}), func(part []byte) error {
+	return r.calls.Call(ctx, n, call.Line, wire.Marshal(lineRequest{Marks: marks, Flush: true, Mountpoints: mountpoints}), func(part []byte) error {
 		var a lineAnswer
 		err := wire.Unmarshal(part, &a)
 		if err == nil {
@@ -150,20 +150,25 @@ func (r *Recovery) line(ctx context.Context, n membership.Node, marks table.Mark
 	})
 }
 
-// Fetch has a member commit, and then stores the records that it has. It fails if the link or ctx ends first.
+// Fetch has a member commit, and then stores the records that it has, including the retained messages of former members. It fails if the link
+// or ctx ends first.
 func (r *Recovery) Fetch(ctx context.Context, n membership.Node) error {
-	if _, err := r.exchange(ctx, n, wire.Marshal(lineRequest{})); err != nil {
+	return r.fetch(ctx, n, lineRequest{Inherited: true})
+}
+
+func (r *Recovery) fetch(ctx context.Context, n membership.Node, q lineRequest) error {
+	if _, err := r.exchange(ctx, n, wire.Marshal(q)); err != nil {
 		return err
 	}
 	return r.table.Sync(ctx)
 }
 
-// CatchUp is Fetch for several members. It returns the members that have not answered in time.
+// CatchUp is Fetch for several members, but does not wait for the records of former ones. It returns the members that have not answered in time.
 func (r *Recovery) CatchUp(ctx context.Context, nodes []membership.Node) (silent []membership.Node) {
 	ctx, cancel := context.WithTimeout(ctx, r.Step())
 	defer cancel()
 	errs := call.Each(nodes, func(n membership.Node) error {
-		return r.Fetch(ctx, n)
+		return r.fetch(ctx, n, lineRequest{})
 	})
 	for i, err := range errs {
 		if err != nil {
@@ -190,6 +195,11 @@ func (r *Recovery) serveLine(ctx context.Context, from membership.Node, request 
 	var q lineRequest
 	if err := wire.Unmarshal(request, &q); err != nil {
 		return err
+	}
+	if q.Inherited {
+		if err := r.table.Until(ctx, func() bool { return !r.table.Inheriting() }); err != nil {
+			return err
+		}
 	}
 	if err := r.table.Await(ctx, from, q.Marks); err != nil {
 		return err

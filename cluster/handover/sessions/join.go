@@ -59,8 +59,8 @@ func (s *Sessions) joined(now time.Time) bool {
 	if len(unaware) > 1 {
 		if !j.warned && !s.opening && now.Sub(s.Node.Started()) >= warnJoiningAfter {
 			j.warned = true
-			s.Node.Log.Warn("cluster: this node is new, and serves no clients until it has reached all other members but one",
-				"unreachable", unaware, "remedy", "start them or repair the network, or remove them with cluster leave")
+			s.Node.Log.Warn("cluster: this node is new, and serves no clients until it has the records of all other members but one",
+				"waiting_for", unaware, "remedy", "if they are unreachable, start them or repair the network, or remove them with cluster leave")
 		}
 		return false
 	}
