@@ -294,6 +294,9 @@ func (t *Table) Changes() []Change {
 func (t *Table) void(l Log, s *logState, unreported Kind) {
 	var shared []Record
 	var before []Entry
+	if unreported == 0 {
+		t.changes = slices.Grow(t.changes, s.puts) // append would leave four times as much garbage
+	}
 	t.st.After(l, 0, func(r Record) bool {
 		switch {
 		case r.Kind&Shared != 0:

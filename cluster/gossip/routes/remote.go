@@ -1,6 +1,7 @@
 package routes
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/lunemq/lunemq/cluster/forward/members"
@@ -41,6 +42,7 @@ func (r *Remote) apply(changes []gossip.Change) {
 		switch x := &changes[i]; {
 		case x.Lost || x.Kind != table.LiveRoute && x.Kind != table.PersistentRoute:
 		case x.Over: // all live routes of the node end at once
+			r.stale = slices.Grow(r.stale, len(changes)-i)
 			r.stale = append(r.stale, staleRoute{x.Now.Node, x.Key})
 		default:
 			r.update(x.Now.Node, x.Key)
