@@ -71,12 +71,16 @@ func TestLeave_ManyRetained(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var watched atomic.Bool
 			x := clustertest.Open(t, 3, clustertest.Options{DiskLatency: 300 * time.Millisecond, Disk: func(b *store.Batch) {
-				if watched.Load() && len(b.Ops) > count/2 {
-					t.Errorf("%s: a commit has %d changes", event, len(b.Ops))
+				if watched.Load() && (len(b.Ops) > count/2 || b.Size() > 4<<20) {
+					t.Errorf("%s: a commit has %d changes of %d bytes", event, len(b.Ops), b.Size())
 				}
 			}})
 			for i := range count {
-				x.Node(3).Inject(&mqtt.Message{Topic: fmt.Sprint("t/", i), Payload: []byte("x"), Retain: true})
+				size := 1
+				if i < 100 && event == "none" {
+					size = 100 << 10
+				}
+				x.Node(3).Inject(&mqtt.Message{Topic: fmt.Sprint("t/", i), Payload: make([]byte, size), Retain: true})
 			}
 			scenario.Converge(x)
 			x.Node(3).Kill()

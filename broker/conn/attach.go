@@ -63,7 +63,9 @@ func (a *attachment) coordinate(now time.Time) {
 		a.conn.refuse(now, *v)
 		return
 	}
-	a.conn.srv.Registry.ExpireIfDue(now, a.reg.Info.Key, false)
+	if r := a.conn.srv.Registry; r.Overdue(now, a.reg.Info.Key) {
+		r.Expire(now, a.reg.Info.Key)
+	}
 	k := a.conn.srv.Registry.Coordinator
 	if k == nil && a.conn.srv.Registry.Get(a.reg.Info.Key) == nil { // there is no session
 		a.reserveSession(now)

@@ -624,6 +624,8 @@ func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, sub
 	x = feedRevocation{x, b.Server}
 	var work sync.WaitGroup
 	var n, changed atomic.Int64
+	var mu sync.Mutex
+	ending := map[string][]ownedSession{} // by mountpoint
 	slots := make(chan struct{}, reviewers)
 	began := time.Now()
 	b.Registry.Each(func(c *registry.Client) bool {
@@ -659,18 +661,41 @@ func (b *Broker) reviewAll(ctx context.Context, x hook.Revocation) (clients, sub
 				n.Add(1)
 				changed.Add(int64(k))
 			}
-			if deleted {
-				c.AwaitRewrite()
-			}
-			left := !c.Online() || info.Client != nil && info.Client.Ended() // it may not be detached yet
-			if deleted && left && b.Registry.EndOf(time.Now(), info.Key, info.Principal) {
-				b.Log.Info("session ended: its user was deleted", "client_id", info.Key.ClientID, "mountpoint", info.Key.Mountpoint, "username", info.Username)
+			if deleted && (!c.Online() || info.Client != nil && info.Client.Ended()) { // it may not be detached yet
+				mu.Lock()
+				defer mu.Unlock()
+				ending[info.Key.Mountpoint] = append(ending[info.Key.Mountpoint], ownedSession{c, info.Principal})
 			}
 		})
 		return true
 	})
 	work.Wait()
+	for _, list := range ending { // only now, because a tenant's sessions end in turns
+		work.Go(func() { b.endSessionsOfDeleted(list) })
+	}
+	work.Wait()
 	return n.Load(), changed.Load()
+}
+
+// ownedSession is a client and the principal that its session had.
+type ownedSession struct {
+	client *registry.Client
+	owner  mqtt.Principal
+}
+
+// endSessionsOfDeleted ends the sessions of deleted users, unless another user has taken them since.
+func (b *Broker) endSessionsOfDeleted(list []ownedSession) {
+	for _, x := range list {
+		select {
+		case <-b.stopping: // nobody can resume the rest
+			return
+		default:
+		}
+		x.client.AwaitRewrite()
+		if key := x.client.Key(); b.Registry.EndOf(time.Now(), key, x.owner) {
+			b.Log.Info("session ended: its user was deleted", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "username", x.owner.Username())
+		}
+	}
 }
 
 // affected reports whether a change revokes a permission that the client uses.

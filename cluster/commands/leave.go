@@ -228,6 +228,9 @@ func (c *Commands) mayDepart(ctx context.Context, kill bool) error {
 		connected = ok && i.Online && !c.Node.Reserved(i.Key)
 		return !connected
 	})
+	if c.inheriting() {
+		return errors.New("this node is still copying the retained messages of a former member: try again in a minute")
+	}
 	if connected && !kill {
 		return errors.New("clients are connected to this node: use --kill_sessions to disconnect them; their sessions move to the other nodes")
 	}

@@ -13,7 +13,7 @@ func (t *Table) exempt(now time.Time, n Node, m *member) bool {
 
 // complete reports whether this node has every log as far as its writer has announced it. Only then
 // can no older record of a key still arrive. The marks of a member must be those of the last incarnation that any node knows of,
-// because an earlier one may have announced what it never stored.
+// because an earlier one may have announced what it never stored. And no member may still have the log of a node that has left.
 func (t *Table) complete(now time.Time) bool {
 	for n, m := range t.members {
 		if t.exempt(now, n, m) {
@@ -21,6 +21,11 @@ func (t *Table) complete(now time.Time) bool {
 		}
 		for _, l := range [...]Log{{n, false}, {n, true}} {
 			if t.Have(l) < m.marks[l] {
+				return false
+			}
+		}
+		for l := range m.marks {
+			if l.Durable && !t.Keeps(l.Node) {
 				return false
 			}
 		}
@@ -116,7 +121,6 @@ func (t *Table) forgetOne(now time.Time, l Log, s *logState, r Record) {
 	t.drop(l, s, r)
 	s.Forgot = max(s.Forgot, r.Seq)
 	if r.Kind&Shared != 0 && r.Op == Delete {
-		t.dropOrphaned(&r)
 		t.overrule(now, r.Stamp.Clock)
 		t.raiseFloor(r.Stamp.Epoch)
 	}

@@ -17,6 +17,11 @@ func (t *Table) Members(now time.Time, nodes []Node) {
 	for _, n := range nodes {
 		if t.members[n] == nil && n != t.c.Self {
 			t.members[n] = &member{lastSeen: now}
+			for _, s := range t.logs {
+				if s.orphan != nil {
+					s.orphan.lacked = true
+				}
+			}
 		}
 	}
 	for _, l := range slices.SortedFunc(maps.Keys(t.logs), Log.compare) {
@@ -40,21 +45,31 @@ func (t *Table) inherits(r *Record) bool {
 	return r.Kind&Shared != 0 && t.c.Inherited != nil && t.c.Inherited(r.Kind)
 }
 
+// inheritBytes is the size of keys and values that fills a page, like Config.InheritPage records.
+const inheritBytes = 1 << 20
+
+// pageToInherit returns the first records of a log after a number that want selects, and whether they fill a page.
+func (t *Table) pageToInherit(l Log, after Seq, want func(*Record) bool) (page []Record, full bool) {
+	bytes := 0
+	t.st.After(l, after, func(r Record) bool {
+		if want(&r) {
+			page, bytes = append(page, r), bytes+len(r.Key)+len(r.Value)
+			full = len(page) >= t.c.InheritPage || bytes >= inheritBytes
+		}
+		return !full
+	})
+	return page, full
+}
+
 // reassign copies the records that stay from the log of a node that has left to the own log, with their stamps. Every
 // member does so, because their replicas may differ. All but one withdraw the duplicates again. It returns false, and does
-// nothing, if there are more than Config.InheritPage.
+// nothing, if they fill a page.
 func (t *Table) reassign(left Log) (done bool) {
 	if !left.Durable {
 		return true
 	}
-	var all []Record
-	t.st.After(left, 0, func(r Record) bool {
-		if t.inherits(&r) {
-			all = append(all, r)
-		}
-		return len(all) <= t.c.InheritPage
-	})
-	if len(all) > t.c.InheritPage {
+	all, full := t.pageToInherit(left, 0, t.inherits)
+	if full {
 		return false
 	}
 	own := Log{t.c.Self, true}
@@ -67,12 +82,20 @@ func (t *Table) reassign(left Log) (done bool) {
 }
 
 // orphan is the state of a log whose writer has left, and whose inherited records Inherit has not copied yet. They count like
-// all others, but are not sent to peers. To those it is as if this node had not learned of the leave yet.
+// all others, but are not sent to peers. To those it is as if this node had not learned of the leave yet, so they forget no
+// deletion (see complete).
 type orphan struct {
 	at Seq // where Inherit continues
 	// rest is set after a first pass, in which each member copies another share of the keys. So few are copied twice.
 	rest bool
+	// lacked is set if a member may never have had the log.
+	lacked bool
+	// before has the ends of the members' logs at the leave. A copy up to there may have been withdrawn in favour of the orphan's.
+	before map[Node]Seq
 }
+
+// orphanMark is the Marks.Have of an orphan: it is in digests, but below all records.
+const orphanMark = 1
 
 // abandon makes a log an orphan.
 func (t *Table) abandon(l Log, s *logState) {
@@ -86,7 +109,11 @@ func (t *Table) abandon(l Log, s *logState) {
 	for _, r := range gone {
 		t.change(l, r.Kind, r.Key, func() { t.drop(l, s, r) })
 	}
-	*s = logState{sum: s.sum, puts: s.puts, orphan: &orphan{}}
+	x := &orphan{before: map[Node]Seq{}}
+	for n, m := range t.members {
+		x.before[n], x.lacked = t.Have(Log{n, true}), x.lacked || m.marks[l] == 0
+	}
+	*s = logState{Marks: Marks{Have: orphanMark}, sum: s.sum, puts: s.puts, orphan: x}
 	t.st.Mark(l, s.Marks)
 }
 
@@ -100,15 +127,16 @@ func (t *Table) Inheriting() bool {
 	return false
 }
 
-// Inherit moves up to Config.InheritPage records of a node that has left to the own log, unless another log has them by now. The caller
-// repeats it while Inheriting, as fast as its storage and its peers can bear.
-func (t *Table) Inherit() {
+// Inherit moves a page of the records of a node that has left to the own log, unless another log has them by now. The caller
+// repeats it while Inheriting, each time after its changes are stored. urgent is set if a member may lack these records until then.
+func (t *Table) Inherit() (urgent bool) {
 	for _, l := range slices.SortedFunc(maps.Keys(t.logs), Log.compare) {
 		if s := t.logs[l]; s.orphan != nil {
 			t.inheritPage(l, s)
-			return
+			return s.orphan.lacked
 		}
 	}
+	return false
 }
 
 func (t *Table) inheritPage(l Log, s *logState) {
@@ -118,38 +146,29 @@ func (t *Table) inheritPage(l Log, s *logState) {
 			rank++
 		}
 	}
-	var page []Record
 	x := s.orphan
-	t.st.After(l, x.at, func(r Record) bool {
+	page, _ := t.pageToInherit(l, x.at, func(r *Record) bool {
 		x.at = r.Seq
-		if x.rest || mix(uint64(r.Seq))%uint64(1+len(t.members)) == rank {
-			page = append(page, r)
-		}
-		return len(page) < t.c.InheritPage
+		return x.rest || mix(uint64(r.Seq))%uint64(1+len(t.members)) == rank
 	})
 	for _, r := range page {
+		_, in := t.best(r.Kind, r.Key)
+		copied := slices.ContainsFunc(t.versions(r.Kind, r.Key), func(o Version) bool {
+			return o.Stamp == r.Stamp && o.Log.Durable && t.members[o.Log.Node] != nil && o.Seq > x.before[o.Log.Node]
+		})
 		t.change(l, r.Kind, r.Key, func() {
 			t.drop(l, s, r)
-			if best, _ := t.best(r.Kind, r.Key); r.Op != Withdraw && best.Stamp.Compare(r.Stamp) < 0 {
+			if in == l && !copied {
 				t.add(Log{t.c.Self, true}, r)
 			}
 		})
 	}
 	switch {
-	case len(page) == t.c.InheritPage:
+	case len(page) > 0: // the log ends only after the last page is stored
 	case !x.rest:
-		*x = orphan{rest: true}
+		x.at, x.rest = 0, true
 	default:
 		t.st.Clear(l)
 		delete(t.logs, l)
-	}
-}
-
-// dropOrphaned drops the values in orphans that a deletion has superseded. It is called before that is forgotten.
-func (t *Table) dropOrphaned(deletion *Record) {
-	for _, o := range t.versions(deletion.Kind, deletion.Key) {
-		if s := t.logs[o.Log]; s != nil && s.orphan != nil && o.Stamp.Compare(deletion.Stamp) < 0 {
-			t.drop(o.Log, s, o.Record)
-		}
 	}
 }

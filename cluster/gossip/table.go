@@ -21,7 +21,7 @@ type Config struct {
 	// Inherited reports whether the records of a shared kind stay after their writer has left the
 	// cluster; nil = no kind does.
 	Inherited func(Kind) bool
-	// InheritPage is the number of such records that one call of Members or Inherit copies from a log; 0 = 512.
+	// InheritPage is the number of such records that one call of Members or Inherit copies from a log at most; 0 = 512.
 	InheritPage int
 	// Retains reports whether this node still stores what its durable value of a shared key stands for. Another node's deletion
 	// is then not forgotten, so that it is still there after a crash. It may be nil.

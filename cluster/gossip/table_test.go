@@ -196,8 +196,8 @@ func TestMembers_Inherited(t *testing.T) {
 	}
 }
 
-// TestInherit_DeletedMeanwhile: a deletion is forgotten before the value that it has replaced is copied, or while a node with that value
-// is away. The value does not return.
+// TestInherit_DeletedMeanwhile: a node that still has to copy a value loses its deletion in a power failure, or is away until that is
+// forgotten. The value does not return.
 func TestInherit_DeletedMeanwhile(t *testing.T) {
 	for _, away := range []bool{false, true} {
 		w := newWorld(1, 3)
@@ -213,11 +213,16 @@ func TestInherit_DeletedMeanwhile(t *testing.T) {
 		delete(w.nodes, leaver.id)
 		w.keepsOrphans = b.id
 		w.membership()
+		before := clone(b.disk)
 		for i := range 10 {
 			a.t.Delete(true, kindKept, fmt.Sprint("k", i), Stamp{Clock: a.t.Clock(w.now), Node: a.id})
 		}
 		for end := w.now.Add(90 * time.Second); w.now.Before(end); {
 			w.step(t)
+		}
+		if !away {
+			b.synced = before
+			w.stop(b, true)
 		}
 		for _, w.keepsOrphans = range []Node{b.id, 0} {
 			w.settle(t)

@@ -74,6 +74,10 @@ func (a *Account) AwaitBackground(ctx context.Context, units int) {
 	}
 }
 
+// BackgroundRest returns how long background work should rest after a commit that has just ended: three times its duration, and at
+// most a second. Compactions, replicas and other nodes do most of the work later.
+func BackgroundRest(began time.Time) time.Duration { return min(3*time.Since(began), time.Second) }
+
 // BeginTurn takes Publishing and calls AwaitCommits. Unless it returns the error of ctx, the caller calls EndTurn as soon as it has
 // submitted its messages. It returns at once for nil.
 func (a *Account) BeginTurn(ctx context.Context) error {

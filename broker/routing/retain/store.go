@@ -302,6 +302,20 @@ func (s *Store) DeleteIf(m *mqtt.Message) bool {
 	return s.deleteLocked(sp, m.Topic, m).Exists()
 }
 
+// DeleteAllIf is DeleteIf for messages of one mountpoint. It calls then with the deleted ones before any topic there can change again.
+// then must neither block nor use the Store.
+func (s *Store) DeleteAllIf(mountpoint string, list []*mqtt.Message, then func(deleted []*mqtt.Message)) {
+	sp := s.lock(mountpoint)
+	defer sp.mu.Unlock()
+	var deleted []*mqtt.Message
+	for _, m := range list {
+		if s.deleteLocked(sp, m.Topic, m).Exists() {
+			deleted = append(deleted, m)
+		}
+	}
+	then(deleted)
+}
+
 // deleteLocked deletes the message of a topic, for callers that hold the lock. If only is not nil, it must be
 // that message.
 func (s *Store) deleteLocked(sp *space, topic string, only *mqtt.Message) (old Snapshot) {

@@ -11,9 +11,6 @@ import (
 	"github.com/lunemq/lunemq/broker/store"
 )
 
-// purgeRest is how many times as long as a commit has taken a tenant's purge rests afterwards. Compactions and replicas do most of the work later.
-const purgeRest = 3
-
 // PurgeExpired deletes the retained messages of a mountpoint that have expired at now, also from st, and returns their number, also after
 // an error of the store or of ctx. Millions may expire together, so it has one small commit in progress at a time, and pauses for the
 // commits of a tenant. Expired messages are not sent in any case.
@@ -34,29 +31,31 @@ func (r *Router) PurgeExpired(ctx context.Context, now time.Time, mountpoint str
 		}
 		began := time.Now()
 		var b store.Batch
-		var replicated []*mqtt.Message
+		var local, replicated []*mqtt.Message
 		for _, m := range page {
 			if r.replicates(m.Topic) {
 				replicated = append(replicated, m)
-			} else if r.retained.DeleteIf(m) {
-				b.Add(store.Op{Kind: store.DropRetained, Message: m})
-				n++
+			} else {
+				local = append(local, m)
 			}
 		}
 		if len(replicated) > 0 {
 			n += r.cluster.retained.Expire(replicated, b.AddDependency())
 		}
-		if b.Empty() {
-			continue
-		}
 		stored := make(chan error, 1)
-		b.Submit(st, func(err error) { stored <- err })
+		r.retained.DeleteAllIf(mountpoint, local, func(deleted []*mqtt.Message) { // the store gets a new message of these topics afterwards
+			for _, m := range deleted {
+				b.Add(store.Op{Kind: store.DropRetained, Message: m})
+			}
+			n += len(deleted)
+			b.Submit(st, func(err error) { stored <- err })
+		})
 		select {
 		case err = <-stored:
 		case <-ctx.Done():
 			err = ctx.Err()
 		}
-		rest = purgeRest * time.Since(began)
+		rest = tenancy.BackgroundRest(began)
 	}
 	return n, err
 }

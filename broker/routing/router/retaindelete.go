@@ -9,6 +9,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -89,12 +90,16 @@ func (rc retainedCommands) deleteMatching(ctx context.Context, mountpoint, filte
 		if err := ctx.Err(); err != nil {
 			return nil, fmt.Errorf("deleted %d retained messages, then failed: %w", n, err)
 		}
-		page, cursor, more = rc.router.retained.Page(time.Now(), mountpoint, filter, cursor, 1000, page[:0])
+		began := time.Now()
+		page, cursor, more = rc.router.retained.Page(began, mountpoint, filter, cursor, 1000, page[:0])
 		if yes {
 			k, err := rc.drop(ctx, page, st)
 			n += k
 			if err != nil {
 				return nil, fmt.Errorf("deleted %d retained messages, then failed: %w", n, err)
+			}
+			if more && k > 0 && rc.router.cluster != nil && rc.tenants.Of(mountpoint) != nil {
+				retry.Sleep(ctx, tenancy.BackgroundRest(began))
 			}
 			continue
 		}

@@ -153,25 +153,26 @@ func (r *Registry) runDue() {
 	}
 }
 
-// fewSubscriptions are removed in about a millisecond.
-const fewSubscriptions = 1000
-
-// ExpireIfDue ends the session of a tenant's client if it has expired, but still waits for its turn. It is called when the client
-// returns. With small, it leaves a session with many subscriptions to its timer. Called without any lock.
-//
-// Spec: MQTT 5.0 §3.1.2.11.2, §4.1.1 [MQTT-4.1.0-2].
-func (r *Registry) ExpireIfDue(now time.Time, key mqtt.SessionKey, small bool) {
+// Overdue reports whether the session of a tenant's client has expired, but still waits for its turn. Called without any lock.
+func (r *Registry) Overdue(now time.Time, key mqtt.SessionKey) bool {
 	if r.Tenants.Of(key.Mountpoint) == nil {
-		return
+		return false
 	}
 	c := r.Get(key)
 	if c == nil {
-		return
+		return false
 	}
 	c.Lock()
-	expired := !c.dead && c.away != nil && !c.away.expires.IsZero() && !now.Before(c.away.expires) && !(small && c.st.SubscriptionCount() > fewSubscriptions)
-	c.Unlock()
-	if expired {
+	defer c.Unlock()
+	return !c.dead && c.away != nil && !c.away.expires.IsZero() && !now.Before(c.away.expires)
+}
+
+// Expire ends a session that is Overdue, unless timers are stopped. It is called when the client returns, and may block like a clean start.
+// Called without any lock.
+//
+// Spec: MQTT 5.0 §3.1.2.11.2, §4.1.1 [MQTT-4.1.0-2].
+func (r *Registry) Expire(now time.Time, key mqtt.SessionKey) {
+	if c := r.Get(key); c != nil {
 		r.due(now, c)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/internal/local"
@@ -137,26 +138,27 @@ func (t *Table) Sync(ctx context.Context) error {
 	}
 }
 
-// inheritRest is how many times as long as a commit has taken RunInheritance rests afterwards. Compactions, replicas and the other nodes
-// do most of the work later.
-const inheritRest = 2
-
-// RunInheritance calls Inherit until the node stops, with one commit in progress at a time.
+// RunInheritance calls Inherit until the node stops, with one commit in progress at a time. Unless that is urgent, it rests in between.
 func (t *Table) RunInheritance() {
 	for t.Until(t.node.Context, t.Inheriting) == nil {
 		began, stored := time.Now(), make(chan error, 1)
 		t.Lock()
-		t.Inherit()
+		urgent := t.Inherit()
 		t.AfterCommit(func(err error) { stored <- err })
 		t.Apply()
 		t.Unlock()
 		t.node.Wake()
+		rest := time.Second
 		select {
 		case err := <-stored:
-			if err != nil && !t.node.Sleep(t.node.Context, time.Second) || !t.node.Sleep(t.node.Context, inheritRest*time.Since(began)) {
-				return
+			if err == nil && urgent {
+				rest = 0
+			} else if err == nil {
+				rest = tenancy.BackgroundRest(began)
 			}
 		case <-t.node.Context.Done():
+		}
+		if !t.node.Sleep(t.node.Context, rest) || t.node.Stopped() {
 			return
 		}
 	}

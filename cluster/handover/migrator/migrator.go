@@ -327,6 +327,7 @@ func (w *Wait) Refuse(err error) {
 }
 
 // Receive takes a frame of kind link.Migration. The message waits until this node has reached its marks and its revision.
+// An Ask for a session that has expired waits until that has ended.
 func (m *Migrator) Receive(from membership.Node, frame []byte) error {
 	msg, err := migration.ParseMessage(frame)
 	if err != nil {
@@ -336,11 +337,16 @@ func (m *Migrator) Receive(from membership.Node, frame []byte) error {
 	if msg.Type == migration.Announce && !msg.Recover && (msg.Node == m.node.Self || m.members.Peer(msg.Node) != nil) {
 		revision = 0 // the Mark can be sent
 	}
-	if len(marks) == 0 && m.revision.Load() >= revision {
+	key := format.ParseSession(msg.Client)
+	overdue := msg.Type == migration.Ask && m.node.Registry.Overdue(time.Now(), key)
+	if len(marks) == 0 && m.revision.Load() >= revision && !overdue {
 		m.message(from, msg)
 		return nil
 	}
 	m.node.Go(func() {
+		if overdue {
+			m.node.Registry.Expire(time.Now(), key)
+		}
 		if msg.Type == migration.Announce && !m.awaitRevision(m.node.Context, revision) { // nothing would repeat it
 			return
 		}
@@ -390,9 +396,7 @@ func (m *Migrator) awaitLiveRoutes(ctx context.Context, of membership.Node, upTo
 // message takes a message of package migration, also one of this node.
 func (m *Migrator) message(from membership.Node, msg *migration.Message) {
 	if msg.Type == migration.Ask {
-		key := format.ParseSession(msg.Client)
-		m.node.Registry.ExpireIfDue(time.Now(), key, true) // all tenants use this goroutine
-		if c := m.node.Registry.Get(key); c != nil && m.stopping.Load() && c.Persistent() {
+		if c := m.node.Registry.Get(format.ParseSession(msg.Client)); c != nil && m.stopping.Load() && c.Persistent() {
 			return // the next incarnation is asked again
 		} else if c != nil && (m.superseded(c, msg) || m.overtaken(msg)) {
 			refusal := migration.Message{Type: migration.Refused, Client: msg.Client, ID: msg.ID}
