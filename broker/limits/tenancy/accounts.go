@@ -87,7 +87,8 @@ func (s *Accounts) Update(limits map[string]*Limits) {
 			all[mountpoint] = &Account{Processors: make(Semaphore, runtime.GOMAXPROCS(0)), Publishing: make(Semaphore, 1), Loading: make(Semaphore, 2),
 				Redistributing: make(Semaphore, 1), HandingOver: make(Semaphore, 1), Ending: make(Semaphore, 1),
 				Reviewing: make(Semaphore, 1), Reauthorizing: make(Semaphore, 8), Forwarding: make(Semaphore, 1),
-				Registering: make(Semaphore, 64), absentNodes: s.AbsentNodes, diskRest: s.DiskRest, work: workMeter{accounts: s}}
+				Registering: make(Semaphore, 64), background: make(Semaphore, 1),
+				absentNodes: s.AbsentNodes, diskRest: s.DiskRest, work: workMeter{accounts: s}}
 		}
 		if old := all[mountpoint].limits.Swap(l); old != nil && old.MessageRate != l.MessageRate {
 			all[mountpoint].paidUntil.Store(0)
@@ -175,6 +176,7 @@ type Account struct {
 	work      workMeter
 	// backgroundCredit is the number of units that pass AwaitBackground without a wait.
 	backgroundCredit atomic.Int64
+	background       Semaphore // see InBackground
 }
 
 // farBehind is twice the bytes of Uncommitted at which publishers pause.

@@ -78,6 +78,21 @@ func (a *Account) AwaitBackground(ctx context.Context, units int) {
 // most a second. Compactions, replicas and other nodes do most of the work later.
 func BackgroundRest(began time.Time) time.Duration { return min(3*time.Since(began), time.Second) }
 
+// InBackground calls commit, which stores up to BackgroundPage units and waits for the result. The tenant has one such call at a time.
+// It follows AwaitBackground, and the BackgroundRest of the previous one. The error is that of commit or of ctx. For nil it only calls commit.
+func (a *Account) InBackground(ctx context.Context, units int, commit func() error) error {
+	if a == nil {
+		return commit()
+	}
+	if !a.background.LockUnless(ctx.Done()) {
+		return ctx.Err()
+	}
+	a.AwaitBackground(ctx, units)
+	began := time.Now()
+	defer func() { time.AfterFunc(BackgroundRest(began), a.background.Unlock) }()
+	return commit()
+}
+
 // BeginTurn takes Publishing and calls AwaitCommits. Unless it returns the error of ctx, the caller calls EndTurn as soon as it has
 // submitted its messages. It returns at once for nil.
 func (a *Account) BeginTurn(ctx context.Context) error {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/subtrie"
@@ -349,8 +350,14 @@ func (r *Router) hasSections(mountpoint string) bool {
 	return r.cluster != nil || r.isTenant(mountpoint)
 }
 
-func (r *Router) isTenant(mountpoint string) bool {
-	return mountpoint != "" && r.Account != nil && r.Account(mountpoint) != nil
+func (r *Router) isTenant(mountpoint string) bool { return r.accountOf(mountpoint) != nil }
+
+// accountOf returns the account of a tenant, or nil.
+func (r *Router) accountOf(mountpoint string) *tenancy.Account {
+	if mountpoint == "" || r.Account == nil {
+		return nil
+	}
+	return r.Account(mountpoint)
 }
 
 // routing has the sections of each mountpoint, because a tenant decides how long its own last. Safe for concurrent use.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
-	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -19,43 +18,45 @@ import (
 func (r *Router) PurgeExpired(ctx context.Context, now time.Time, mountpoint string, st store.Committer) (n int, err error) {
 	var page []*mqtt.Message
 	var cursor retain.Cursor
-	var rest time.Duration
 	for more := true; more && err == nil; {
 		page, cursor, more = r.retained.Expired(now, mountpoint, cursor, tenancy.BackgroundPage, page[:0])
-		if len(page) == 0 {
-			continue
+		if len(page) > 0 {
+			err = r.accountOf(mountpoint).InBackground(ctx, len(page), func() error {
+				k, err := r.purge(ctx, page, st)
+				n += k
+				return err
+			})
 		}
-		if r.isTenant(mountpoint) {
-			retry.Sleep(ctx, rest)
-			r.Account(mountpoint).AwaitBackground(ctx, len(page))
-		}
-		began := time.Now()
-		var b store.Batch
-		var local, replicated []*mqtt.Message
-		for _, m := range page {
-			if r.replicates(m.Topic) {
-				replicated = append(replicated, m)
-			} else {
-				local = append(local, m)
-			}
-		}
-		if len(replicated) > 0 {
-			n += r.cluster.retained.Expire(replicated, b.AddDependency())
-		}
-		stored := make(chan error, 1)
-		r.retained.DeleteAllIf(mountpoint, local, func(deleted []*mqtt.Message) { // the store gets a new message of these topics afterwards
-			for _, m := range deleted {
-				b.Add(store.Op{Kind: store.DropRetained, Message: m})
-			}
-			n += len(deleted)
-			b.Submit(st, func(err error) { stored <- err })
-		})
-		select {
-		case err = <-stored:
-		case <-ctx.Done():
-			err = ctx.Err()
-		}
-		rest = tenancy.BackgroundRest(began)
 	}
 	return n, err
+}
+
+// purge deletes those of some messages of one mountpoint that are still retained, and waits for their commit.
+func (r *Router) purge(ctx context.Context, page []*mqtt.Message, st store.Committer) (n int, err error) {
+	var b store.Batch
+	var local, replicated []*mqtt.Message
+	for _, m := range page {
+		if r.replicates(m.Topic) {
+			replicated = append(replicated, m)
+		} else {
+			local = append(local, m)
+		}
+	}
+	if len(replicated) > 0 {
+		n = r.cluster.retained.Expire(replicated, b.AddDependency())
+	}
+	stored := make(chan error, 1)
+	r.retained.DeleteAllIf(page[0].Mountpoint, local, func(deleted []*mqtt.Message) { // so the store gets a new message of these topics later
+		for _, m := range deleted {
+			b.Add(store.Op{Kind: store.DropRetained, Message: m})
+		}
+		n += len(deleted)
+		b.Submit(st, func(err error) { stored <- err })
+	})
+	select {
+	case err = <-stored:
+		return n, err
+	case <-ctx.Done():
+		return n, ctx.Err()
+	}
 }

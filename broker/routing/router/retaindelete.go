@@ -9,7 +9,6 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
-	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -85,21 +84,23 @@ func (rc retainedCommands) deleteMatching(ctx context.Context, mountpoint, filte
 	t := admin.Table{Columns: []string{"topic", "bytes"}}
 	var page []*mqtt.Message
 	var cursor retain.Cursor
-	n := 0
+	var paced *tenancy.Account
+	n, limit := 0, 1000
+	if a := rc.tenants.Of(mountpoint); a != nil && rc.router.cluster != nil { // all nodes store each deletion
+		paced, limit = a, tenancy.BackgroundPage
+	}
 	for more := true; more; {
 		if err := ctx.Err(); err != nil {
 			return nil, fmt.Errorf("deleted %d retained messages, then failed: %w", n, err)
 		}
-		began := time.Now()
-		page, cursor, more = rc.router.retained.Page(began, mountpoint, filter, cursor, 1000, page[:0])
-		if yes {
-			k, err := rc.drop(ctx, page, st)
-			n += k
-			if err != nil {
+		page, cursor, more = rc.router.retained.Page(time.Now(), mountpoint, filter, cursor, limit, page[:0])
+		if yes && len(page) > 0 {
+			if err := paced.InBackground(ctx, len(page), func() error {
+				k, err := rc.drop(ctx, page, st)
+				n += k
+				return err
+			}); err != nil {
 				return nil, fmt.Errorf("deleted %d retained messages, then failed: %w", n, err)
-			}
-			if more && k > 0 && rc.router.cluster != nil && rc.tenants.Of(mountpoint) != nil {
-				retry.Sleep(ctx, tenancy.BackgroundRest(began))
 			}
 			continue
 		}
