@@ -30,6 +30,7 @@ func TestAcceptance_ResourcesOfCluster(t *testing.T) {
 	t.Run("token rules", func(t *testing.T) { floodCluster(t, changingTokens) })
 	t.Run("leaving members", func(t *testing.T) { floodCluster(t, leavingMembers) })
 	t.Run("scattered subscriptions", func(t *testing.T) { floodCluster(t, scatteredSubscriptions) })
+	t.Run("expired retained", func(t *testing.T) { floodCluster(t, expiringRetained) })
 	t.Run("presence churn", func(t *testing.T) {
 		floodCluster(t, presenceChurn, "plugins.events=on", "presence.all.clients=*", "presence.all.mountpoint=acme")
 	})
@@ -225,6 +226,31 @@ func scatteredSubscriptions(x *e2etest.Cluster, acme *tenant, floods *sync.WaitG
 					p.Topics = append(p.Topics, packet.TopicFilter{Filter: filters[mathrand.N(len(filters))], QoS: mathrand.N[mqtt.QoS](3)})
 				}
 				err = c.exchange(p)
+			}
+		})
+	}
+}
+
+// expiringRetained stores small retained messages that soon expire, and then has all nodes delete them together.
+func expiringRetained(x *e2etest.Cluster, acme *tenant, floods *sync.WaitGroup) {
+	var stored sync.WaitGroup
+	for i := 1; i <= 3; i++ {
+		acme.broker = x.Nodes[i]
+		c := acme.client()
+		stored.Go(func() {
+			for k, err := 0, error(nil); k < 30_000 && err == nil; k++ {
+				err = c.Send(&packet.Publish{Topic: fmt.Sprint(i, "/", k), Payload: []byte("x"), Retain: true, HasMessageExpiry: true, MessageExpiry: 1})
+				if k%1000 == 999 {
+					err = cmp.Or(err, c.publish("pause", []byte("x"), true))
+				}
+			}
+		})
+	}
+	for i := 1; i <= 3; i++ {
+		floods.Go(func() {
+			stored.Wait()
+			if out, err := x.Admin(i, "retain", "delete-expired"); err != nil {
+				acme.t.Errorf("%v: %s", err, out)
 			}
 		})
 	}
