@@ -414,6 +414,8 @@ func (in *reader) refuseUnstorable(now time.Time, slot session.Slot, m *mqtt.Mes
 			s.reason = r.Reason
 		} else if queueFull(err) {
 			s.reason = queueFullText
+		} else if errors.Is(err, errFanout) {
+			s.reason = err.Error()
 		}
 		in.replies = append(in.replies, s)
 		return

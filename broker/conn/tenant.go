@@ -344,8 +344,8 @@ func workCost(p []byte) int64 {
 // maxGroups is the number of share groups for a QoS 1 or 2 message of a tenant. Each can need its own copy, in a queue or on a link.
 const maxGroups = 1000
 
-// errFanout is wrapped by the errors of CheckFanout.
-var errFanout = errors.New("conn: the message has too many receivers")
+// errFanout is wrapped by the errors of CheckFanout. The publisher is told their text.
+var errFanout = errors.New("the message has too many receivers")
 
 // CheckFanout returns an error if a QoS 1 or 2 message of a tenant has more receivers on a node than its max_receivers. Those of a
 // delayed message are the present ones of its final topic. Time and memory are limited by max_receivers.

@@ -3,6 +3,7 @@ package delayed
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -122,8 +123,8 @@ func TestTooManyReceivers(t *testing.T) {
 				}
 			}
 			subs[1].Subscribe(mqtt.AtLeastOnce, "wide")
-			if ack := send(pub, prefix+"1/wide", ""); ack.Code != mqtt.QuotaExceeded {
-				t.Errorf("with too many receivers: %v", ack.Code)
+			if ack := send(pub, prefix+"1/wide", ""); ack.Code != mqtt.QuotaExceeded || !strings.Contains(ack.ReasonString, "max_receivers") {
+				t.Errorf("with too many receivers: %+v", ack)
 			}
 			if !overdue() || b.Node.Schedule(name).Stats().Entries != 2 {
 				t.Fatalf("%d messages wait, with the alarms %v", b.Node.Schedule(name).Stats().Entries, b.Alarms.Active())
