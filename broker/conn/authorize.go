@@ -524,7 +524,7 @@ func (s *Server) CheckQueues(m *mqtt.Message, b *router.Batch) error {
 }
 
 // errRetained is why a message cannot be retained.
-var errRetained = errors.New("conn: no memory for the retained message: max_retained_memory is reached, this user or its tenant has exceeded its share of it or of all memory (see ledger show) or the tenant's max_memory, or memory_limit is nearly reached")
+var errRetained = errors.New("no memory for the retained message: max_retained_memory is reached, this user or its tenant has exceeded its share of it or of all memory (see ledger show) or the tenant's max_memory, or memory_limit is nearly reached")
 
 // retainedShareError is errRetained for a share of the disk, or of the cluster's records.
 type retainedShareError struct{ error }

@@ -26,7 +26,7 @@ func permitOf(c *hook.Client, m *mqtt.Message, topic string, v *hook.Verdict) *m
 // it counts and records the drop. It asks no hook and does not block. The expiry of the publisher's credential does not
 // matter. Called without any lock.
 func (s *Server) Redeem(m *mqtt.Message) bool {
-	p, id := m.Permit, m.Owner.Identity()
+	p := m.Permit
 	if !s.diverted(m) { // a will may be delayed further
 		m.Permit, m.KeepOwner = nil, false
 	}
@@ -36,22 +36,7 @@ func (s *Server) Redeem(m *mqtt.Message) bool {
 	for _, name := range [...]*string{&m.Mountpoint, &m.Topic, &m.Publisher.Mountpoint, &m.Publisher.ClientID} {
 		*name = strings.Clone(*name) // the store reads them into one allocation with the permit, which is no longer charged
 	}
-	c := &hook.Client{Key: mqtt.SessionKey{Mountpoint: id.Mountpoint, ClientID: p.ClientID}, Username: m.Owner.Username(),
-		Principal: m.Owner, Proven: true, Version: mqtt.V5, Peer: netip.AddrPortFrom(p.Address, 0),
-		Listener: &hook.ListenerInfo{Name: p.Listener, CertFingerprint: p.Certificate}}
-	c.HasUser = c.Username != ""
-	c.SetGrants(acl.DecodeGrants(p.Grants))
-	c.End()
-	v := s.Chain().Admit(c)
-	switch {
-	case s.Chain().Deleted(m.Owner):
-		v = hook.Verdict{Decision: hook.Deny, Reason: "the user was deleted"}
-	case v.Decision == hook.OK || v.Outage != 0:
-		if _, state := isBridgeState(m); state && !p.ByRules || !s.HasACL() { // see mayPublishState
-			return true
-		}
-		v = s.rulesOnPermit(c, p)
-	}
+	c, v := s.checkPermit(m, p)
 	if v.Decision == hook.OK {
 		return true
 	}
@@ -59,6 +44,36 @@ func (s *Server) Redeem(m *mqtt.Message) bool {
 		Answer: "dropped when due", File: v.File, Line: v.Line, Reason: v.Reason})
 	s.Registry.Dropped(c.Key, m, mqtt.DropNoPermission)
 	return false
+}
+
+// Revoked reports whether Redeem would drop a message now. It changes nothing.
+func (s *Server) Revoked(m *mqtt.Message) bool {
+	if m.Permit == nil {
+		return false
+	}
+	_, v := s.checkPermit(m, m.Permit)
+	return v.Decision != hook.OK
+}
+
+// checkPermit returns the publisher of a message, and whether its permit still holds.
+func (s *Server) checkPermit(m *mqtt.Message, p *mqtt.Permit) (*hook.Client, hook.Verdict) {
+	c := &hook.Client{Key: mqtt.SessionKey{Mountpoint: m.Owner.Identity().Mountpoint, ClientID: p.ClientID}, Username: m.Owner.Username(),
+		Principal: m.Owner, Proven: true, Version: mqtt.V5, Peer: netip.AddrPortFrom(p.Address, 0),
+		Listener: &hook.ListenerInfo{Name: p.Listener, CertFingerprint: p.Certificate}}
+	c.HasUser = c.Username != ""
+	c.SetGrants(acl.DecodeGrants(p.Grants))
+	c.End()
+	v := s.Chain().Admit(c)
+	_, state := isBridgeState(m)
+	switch {
+	case s.Chain().Deleted(m.Owner):
+		return c, hook.Verdict{Decision: hook.Deny, Reason: "the user was deleted"}
+	case v.Decision != hook.OK && v.Outage == 0:
+		return c, v
+	case state && !p.ByRules || !s.HasACL(): // see mayPublishState
+		return c, hook.Accept
+	}
+	return c, s.rulesOnPermit(c, p)
 }
 
 // rulesOnPermit asks the ACLs of the permit's listener. If this machine has none of that name, any other may permit it.

@@ -494,7 +494,7 @@ func (e *endpoint) countRouted(messages, deliveries int) {
 type tenantRetainedError string
 
 func (e tenantRetainedError) Error() string {
-	return fmt.Sprintf("conn: the message is not retained: the tenant %q has reached its max_retained_bytes", string(e))
+	return fmt.Sprintf("the message is not retained: the tenant %q has reached its max_retained_bytes", string(e))
 }
 
 func (tenantRetainedError) Is(target error) bool { return target == errRetained }

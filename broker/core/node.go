@@ -204,10 +204,7 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 	var noRoom error
 	var pause time.Duration
 	tenant := account != nil
-	fits := func(e spool.Entry) bool {
-		if deliveries >= dueDeliveries || admitted >= dueAdmitted {
-			return false
-		}
+	hasRoom := func(e spool.Entry) bool {
 		if tenant && b.Ledger.DiskIsShort(lane.Mountpoint) {
 			growth += int64(max(0, b.Router.RecordedBytes(e.Message)-e.Message.Size())) // the space of the entry becomes free
 			noRoom = b.Ledger.CheckDisk(lane.Mountpoint, ledger.Mountpoint(lane.Mountpoint), growth)
@@ -229,6 +226,15 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 			}
 		}
 		deliveries += receivers
+		return noRoom == nil
+	}
+	fits := func(e spool.Entry) bool {
+		if deliveries >= dueDeliveries || admitted >= dueAdmitted {
+			return false
+		}
+		if !hasRoom(e) && b.Server.Revoked(e.Message) { // it is dropped, and must not hold back the tenant's later ones
+			noRoom = nil
+		}
 		return noRoom == nil
 	}
 	err = lane.Release(time.Now(), fits, func(due []spool.Entry, removal *store.Batch) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/core"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -100,11 +101,28 @@ func TestTenantRoutesInItsTurn(t *testing.T) {
 	})
 }
 
+// banOfClient is a plugin that refuses a client identifier once it is active.
+type banOfClient struct {
+	broker.Plugin
+	id     string
+	active atomic.Bool
+}
+
+func (p *banOfClient) Hooks() hook.Plugin {
+	return hook.Plugin{Admit: func(c *hook.Client) hook.Verdict {
+		if p.active.Load() && c.Key.ClientID == p.id {
+			return hook.Verdict{Decision: hook.Deny, Code: mqtt.Banned}
+		}
+		return hook.Accept
+	}}
+}
+
 // TestTooManyReceivers: the publisher is refused, and a message that was acknowledged before waits with its QoS, like the later ones.
 func TestTooManyReceivers(t *testing.T) {
-	for _, remedy := range []string{"raise", "cancel"} {
+	for _, remedy := range []string{"raise", "cancel", "ban"} {
 		synctest.Test(t, func(t *testing.T) {
-			b := start(t, brokertest.Options{Set: []string{"listener.tcp.default.mountpoint=acme"}})
+			ban := &banOfClient{Plugin: brokertest.Hooks("bans", nil), id: "wide"}
+			b := start(t, brokertest.Options{Plugins: []broker.Plugin{ban}, Set: []string{"listener.tcp.default.mountpoint=acme", "plugins.bans=on"}})
 			limit := func(n int64) {
 				l := tenancy.NoLimits()
 				l.Receivers = n
@@ -118,7 +136,7 @@ func TestTooManyReceivers(t *testing.T) {
 			limit(1)
 			subs[0].Subscribe(mqtt.AtLeastOnce, "#")
 			for _, topic := range []string{"wide", "narrow"} {
-				if ack := send(pub, prefix+"1/"+topic, ""); ack.Code.IsError() {
+				if ack := send(connect(b, topic), prefix+"1/"+topic, ""); ack.Code.IsError() {
 					t.Fatalf("%s: %v", topic, ack.Code)
 				}
 			}
@@ -129,11 +147,14 @@ func TestTooManyReceivers(t *testing.T) {
 			if !overdue() || b.Node.Schedule(name).Stats().Entries != 2 {
 				t.Fatalf("%d messages wait, with the alarms %v", b.Node.Schedule(name).Stats().Entries, b.Alarms.Active())
 			}
-			if remedy == "cancel" {
+			switch remedy {
+			case "ban":
+				ban.active.Store(true)
+			case "cancel":
 				if _, err := b.Node.Schedule(name).Delete(t.Context(), "acme", func(e *spool.Entry) bool { return e.Message.Topic == "wide" }); err != nil {
 					t.Fatal(err)
 				}
-			} else {
+			case "raise":
 				limit(2)
 				for _, c := range subs {
 					if m := c.Take(); m.Topic != "wide" || m.QoS != mqtt.AtLeastOnce {
