@@ -51,7 +51,7 @@ build: toolchain ## build lunemq, lunemq-admin and lunemq-bench into dist/
 	@command -v $(NPM) >/dev/null && $(NPM_ONCE) $(MAKE) -s dashboard >/dev/null 2>&1 || \
 	  { rm -f $(BUNDLE); echo 'the dashboard gets a plain script editor; CodeMirror needs Node.js, npm and its registry, and "make dashboard" shows what is missing'; }
 	@echo 'compiling; the first time this takes a few minutes'
-	@$(GO) build -v $$(packaging/pgo/flags) -ldflags '$(LDFLAGS)' -o dist/ ./cmd/...
+	@$(GO) build -v $$(packaging/pgo/flags) $$(packaging/cmp/flags) -ldflags '$(LDFLAGS)' -o dist/ ./cmd/...
 
 .PHONY: run
 run: build ## build and start the broker with conf/quickstart.conf
