@@ -157,6 +157,9 @@ func (t *Table) recoverOwn(now time.Time, p *peer, m *Records) {
 	if c.kept != nil {
 		t.giveUp(m.Log, p.overruled, c.at, c.lost, c.kept)
 	}
+	if c.kept != nil && m.Log.Durable && p.overruled != 0 {
+		t.dropFormer(p)
+	}
 	c.asking, c.kept, c.ready = false, nil, true
 	for _, other := range p.streams {
 		if other.kept != nil {

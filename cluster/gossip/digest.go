@@ -17,7 +17,7 @@ const wantAgain = 2 * time.Second
 // full makes a full digest for a peer.
 func (t *Table) full(p *peer, reply bool) *Digest {
 	own := t.log(Log{t.c.Self, true})
-	d := &Digest{Full: true, Reply: reply, Accepted: own.Overruled, Floor: own.Floor}
+	d := &Digest{Full: true, Reply: reply, Accepted: t.accepted, Floor: own.Floor}
 	d.Overruled = t.peek(Log{p.node, true}).Overruled
 	d.Marks, d.Hash = t.marks()
 	return d

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -109,7 +110,7 @@ func (t *Table) dropOverruled(p *peer, deletion *Record) {
 			continue
 		}
 		s := t.log(o.Log)
-		if slices.ContainsFunc(p.has, func(x LogMark) bool { return x.Log == o.Log && x.Have == s.Have && x.Sum != s.sum }) {
+		if s.orphan != nil || slices.ContainsFunc(p.has, func(x LogMark) bool { return x.Log == o.Log && x.Have == s.Have && x.Sum != s.sum }) {
 			t.drop(o.Log, s, o.Record)
 			t.overruleMember(o.Log.Node, deletion.Stamp.Clock)
 		}
@@ -189,13 +190,46 @@ func (t *Table) accept(n Node, c Clock) {
 	}
 }
 
+// dropFormer drops the values of former members up to the clock of an overruling peer, which has inherited those that were not deleted.
+// This node may not know yet that they have left.
+func (t *Table) dropFormer(p *peer) {
+	for _, l := range slices.SortedFunc(maps.Keys(t.logs), Log.compare) {
+		s := t.logs[l]
+		current := slices.ContainsFunc(p.has, func(x LogMark) bool { return x.Log == l && x.Have != orphanMark })
+		if l.Node == t.c.Self || !l.Durable || s.orphan == nil && (current || t.peers[l.Node] != nil) {
+			continue
+		}
+		var gone []Record
+		t.st.After(l, 0, func(r Record) bool {
+			if r.Op == Put && t.inherits(&r) && r.Stamp.Clock <= p.overruled {
+				gone = append(gone, r)
+			}
+			return true
+		})
+		for _, r := range gone {
+			t.change(l, r.Kind, r.Key, func() { t.drop(l, s, r) })
+		}
+	}
+}
+
+// Accepting returns a function once after this node has caught up with deletions that were forgotten without it, and otherwise nil. The caller
+// calls it when the changes so far are stored. Until then the peers keep overruling this node, since a crash would undo them.
+func (t *Table) Accepting() (stored func()) {
+	c := t.log(Log{t.c.Self, true}).Overruled
+	if c <= t.accepting {
+		return nil
+	}
+	t.accepting = c
+	return func() {
+		t.accepted = max(t.accepted, c)
+		t.Refresh()
+	}
+}
+
 // giveUp withdraws own values of shared keys that a peer no longer has, if they date from up to a
 // clock or a number. The peer has received the log up to seen. A later write of an inherited kind stays: no
 // forgotten deletion knew of it.
 func (t *Table) giveUp(l Log, overruled Clock, seen, upTo Seq, kept map[recordKey]bool) {
-	for l.Durable && overruled != 0 && t.Inheriting() { // the forgotten deletions apply to these values too
-		t.Inherit()
-	}
 	var gone []Record
 	t.st.After(l, 0, func(r Record) bool {
 		unseen := r.Seq > seen && r.Stamp.Node == t.c.Self && t.c.Inherited != nil && t.c.Inherited(r.Kind)

@@ -226,6 +226,7 @@ func (t *Table) yield(k Kind, key string, best Log) {
 func (t *Table) yieldIfSuperseded(k Kind, key string) {
 	switch e, best := t.best(k, key); {
 	case e.Node == t.c.Self:
+	case t.peek(best).orphan != nil && t.hasCopy(k, key, e.Stamp): // other members withdraw theirs for it, and do not have the orphan's
 	case t.retained(k, key):
 		t.retaining[string([]byte{byte(k)})+key] = tomb{kind: k, key: key}
 	default:

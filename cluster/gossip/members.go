@@ -117,6 +117,12 @@ func (t *Table) abandon(l Log, s *logState) {
 	t.st.Mark(l, s.Marks)
 }
 
+// hasCopy reports whether the own durable log has the value of a key with a stamp.
+func (t *Table) hasCopy(k Kind, key string, stamp Stamp) bool {
+	r, has := t.st.Get(Log{t.c.Self, true}, k, key)
+	return has && r.Op == Put && r.Stamp == stamp
+}
+
 // Inheriting reports whether Inherit has work.
 func (t *Table) Inheriting() bool {
 	for _, s := range t.logs {

@@ -13,6 +13,7 @@ import (
 // one seed.
 type world struct {
 	keepsOrphans Node // it does not call Inherit
+	stalled      Node // its disk syncs nothing
 
 	rand    *rand.Rand
 	now     time.Time
@@ -258,8 +259,11 @@ func (w *world) step(t *testing.T) {
 			}
 		}
 		w.changes(h)
-		if w.rand.IntN(40) == 0 {
+		if w.rand.IntN(40) == 0 && h.id != w.stalled {
 			h.synced = clone(h.disk)
+			if stored := h.t.Accepting(); stored != nil {
+				stored()
+			}
 		}
 	}
 }

@@ -69,6 +69,8 @@ type Table struct {
 	written bool              // an own log has grown
 	touched map[Node]struct{} // peers that may have become pending for another reason
 
+	accepting, accepted Clock // Marks.Overruled of the own log as of the last Accepting, and in stable storage
+
 	ownEnd  Seq // up to where the durable log of earlier incarnations is on disk
 	members map[Node]*member
 	peers   map[Node]*peer
@@ -112,7 +114,7 @@ func New(now time.Time, c Config, st Storage) *Table {
 		l := Log{c.Self, durable}
 		s := t.log(l)
 		if durable {
-			t.ownEnd = s.Have
+			t.ownEnd, t.accepting, t.accepted = s.Have, s.Overruled, s.Overruled
 		}
 		s.Have = max(s.Have, membership.FirstSeq(c.Incarnation))
 		st.Mark(l, s.Marks)

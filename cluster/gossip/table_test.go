@@ -200,39 +200,134 @@ func TestMembers_Inherited(t *testing.T) {
 // forgotten. The value does not return.
 func TestInherit_DeletedMeanwhile(t *testing.T) {
 	for _, away := range []bool{false, true} {
-		w := newWorld(1, 3)
-		a, b, leaver := w.each()[0], w.each()[1], w.each()[2]
-		for i := range 20 {
-			leaver.t.Put(true, kindKept, fmt.Sprint("k", i), Stamp{Clock: leaver.t.Clock(w.now), Node: leaver.id}, []byte("v"))
-		}
-		w.settle(t)
+		x := newInheritance(t)
 		if away {
-			w.stop(b, false)
+			x.stop(x.b, false)
 		}
-		w.stop(leaver, false)
-		delete(w.nodes, leaver.id)
-		w.keepsOrphans = b.id
-		w.membership()
-		before := clone(b.disk)
-		for i := range 10 {
-			a.t.Delete(true, kindKept, fmt.Sprint("k", i), Stamp{Clock: a.t.Clock(w.now), Node: a.id})
-		}
-		for end := w.now.Add(90 * time.Second); w.now.Before(end); {
-			w.step(t)
-		}
+		x.stop(x.leaver, false)
+		x.keepsOrphans = x.b.id
+		x.remove()
+		before := clone(x.b.disk)
+		x.deleteHalf(t)
 		if !away {
-			b.synced = before
-			w.stop(b, true)
+			x.b.synced = before
+			x.stop(x.b, true)
 		}
-		for _, w.keepsOrphans = range []Node{b.id, 0} {
-			w.settle(t)
-		}
-		for _, h := range w.each() {
-			for i := range 20 {
-				if e := h.t.Get(kindKept, fmt.Sprint("k", i)); e.Present != (i >= 10) || h.t.Inheriting() {
-					t.Errorf("away %v: node %d has %+v for k%d", away, h.id, e, i)
-				}
+		x.settle(t)
+		x.expectFrom(t, 10)
+	}
+}
+
+// pass lets time pass.
+func (w *world) pass(t *testing.T, d time.Duration) {
+	for end := w.now.Add(d); w.now.Before(end); {
+		w.step(t)
+	}
+}
+
+// inheritance is a cluster of three in which the last node has written k0 to k19.
+type inheritance struct {
+	*world
+	a, b, leaver *host
+}
+
+func newInheritance(t *testing.T) inheritance {
+	w := newWorld(1, 3)
+	x := inheritance{w, w.each()[0], w.each()[1], w.each()[2]}
+	for i := range 20 {
+		x.leaver.t.Put(true, kindKept, fmt.Sprint("k", i), Stamp{Clock: x.leaver.t.Clock(w.now), Node: x.leaver.id}, []byte("v"))
+	}
+	w.settle(t)
+	return x
+}
+
+func (x inheritance) remove() {
+	delete(x.nodes, x.leaver.id)
+	x.membership()
+}
+
+// deleteHalf deletes k0 to k9, and waits longer than ForgetAfter.
+func (x inheritance) deleteHalf(t *testing.T) {
+	for i := range 10 {
+		x.a.t.Delete(true, kindKept, fmt.Sprint("k", i), Stamp{Clock: x.a.t.Clock(x.now), Node: x.a.id})
+	}
+	x.pass(t, 90*time.Second)
+}
+
+// expectFrom checks that the keys from a number on remain once all nodes have inherited.
+func (x inheritance) expectFrom(t *testing.T, first int) {
+	t.Helper()
+	x.keepsOrphans, x.stalled = 0, 0
+	x.settle(t)
+	for _, h := range x.each() {
+		for i := range 20 {
+			if e := h.t.Get(kindKept, fmt.Sprint("k", i)); e.Present != (i >= first) || h.t.Inheriting() {
+				t.Fatalf("node %d has %+v for k%d", h.id, e, i)
 			}
 		}
 	}
+}
+
+// TestInherit_LeaveIsLearnedLate: a node returns after ForgetAfter, and is overruled before it knows of the leave.
+func TestInherit_LeaveIsLearnedLate(t *testing.T) {
+	x := newInheritance(t)
+	x.stop(x.b, false)
+	x.stop(x.leaver, false)
+	x.remove()
+	x.deleteHalf(t)
+	x.nodes[x.leaver.id] = x.leaver
+	x.start(x.b)
+	x.pass(t, 5*time.Second)
+	x.remove()
+	x.expectFrom(t, 10)
+}
+
+// TestInherit_ForgottenByAnother: a node that does not know of the removal forgets a deletion, since the writer has been away for long.
+func TestInherit_ForgottenByAnother(t *testing.T) {
+	x := newInheritance(t)
+	x.stop(x.leaver, false)
+	x.keepsOrphans = x.b.id
+	x.b.t.Members(x.now, []Node{x.a.id, x.b.id})
+	x.deleteHalf(t)
+	x.remove()
+	x.expectFrom(t, 10)
+}
+
+// TestInherit_CrashWhileOverruled: a node returns after ForgetAfter, and crashes before it has stored what it has learned.
+func TestInherit_CrashWhileOverruled(t *testing.T) {
+	x := newInheritance(t)
+	x.stop(x.b, false)
+	x.stop(x.leaver, false)
+	x.remove()
+	x.deleteHalf(t)
+	x.keepsOrphans, x.stalled = x.b.id, x.b.id
+	x.start(x.b)
+	x.pass(t, 5*time.Second)
+	x.stop(x.b, true)
+	x.expectFrom(t, 10)
+}
+
+// TestInherit_EqualCopies: two nodes have a copy of a value, and one of them also still has the original. They do not both withdraw theirs.
+func TestInherit_EqualCopies(t *testing.T) {
+	x := newInheritance(t)
+	x.stop(x.leaver, false)
+	x.remove()
+	e := x.b.t.Get(kindKept, "k0")
+	x.b.t.Put(true, kindKept, "k0", e.Stamp, e.Value) // as Recover does after a crash
+	for x.a.t.Inheriting() {
+		x.a.t.Inherit()
+	}
+	x.keepsOrphans = x.b.id
+	x.tamper = func(from, _ Node, m Message) Message { // the withdrawal of a is late
+		if r, ok := m.(*Records); ok && from == x.a.id && slices.ContainsFunc(r.Records, func(r Record) bool { return r.Op == Withdraw }) {
+			return nil
+		}
+		return m
+	}
+	x.pass(t, time.Second)
+	for x.b.t.Inheriting() {
+		x.b.t.Inherit()
+	}
+	x.tamper = nil
+	x.expectFrom(t, 0)
 }
