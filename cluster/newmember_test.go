@@ -122,7 +122,9 @@ func TestNewMember_UnknownToNextOwner(t *testing.T) {
 		scenario.PublishEach(t, pub, "queued for the old owner")
 		early := scenario.SendConnect(t, x.Node(3), scenario.Persistent(id))
 		scenario.Sleep(20 * time.Second)
-		early.Close()
+		if ack := brokertest.Await[*packet.Connack](early); ack.Code != mqtt.ServerUnavailable {
+			t.Errorf("got %+v", ack)
+		}
 		x.Node(3).Blind(false)
 		x.Heal()
 		scenario.Sleep(10 * time.Second)

@@ -49,8 +49,8 @@ func TestStale(t *testing.T) {
 // counts.
 func TestAsk_Undecided(t *testing.T) {
 	m := start(2, false, Record{Arrival: &Arrival{ID: 7, From: 1}})
-	if got := m.Receive(3, &Message{Type: Ask, Client: "c", ID: 8}); len(got) != 0 {
-		t.Errorf("got %+v", got)
+	if got := m.Receive(3, &Message{Type: Ask, Client: "c", ID: 8}); len(got) != 1 || find(got, Send, Pinned) == nil {
+		t.Errorf("got %+v, want only Pinned", got)
 	}
 	got := m.Receive(1, &Message{Type: Ask, Client: "c", ID: 9})
 	if e := find(got, Send, Refused); e == nil || e.To != 3 || e.Message.ID != 8 {

@@ -76,7 +76,7 @@ const (
 	Moved                      // answer: another node has the session
 	Ready                      // answer: the connection has ended
 	Announce                   // owner to each member: send the session's messages here, too, and then a Mark
-	Pinned                     // answer to Ask: the session must first get older messages
+	Pinned                     // answer to Ask: the session must first get older messages, or the decision of its last owner
 	Fetch                      // new owner to old: send the queue
 	Queue                      // answer
 	Release                    // new owner to old: everything is stored here

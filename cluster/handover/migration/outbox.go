@@ -44,7 +44,7 @@ func (o *outbox) restart(s *session, r request) {
 
 // reportPinned tells a node whose request waits that this depends on other nodes.
 func (o *outbox) reportPinned(s *session) {
-	if s.overtaken() {
+	if s.busy() {
 		o.send(s, s.waiting.from, Message{Type: Pinned, ID: s.waiting.id})
 	}
 }

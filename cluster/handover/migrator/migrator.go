@@ -3,6 +3,7 @@ package migrator
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -316,10 +317,11 @@ func (w *Wait) Follow() {
 
 // Refuse ends the wait with an error, and the migration unless it is prepared.
 func (w *Wait) Refuse(err error) {
-	s, m := w.session, w.session.migrator
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if s.wait == w {
+	w.session.locked(func() { w.refuseLocked(err) })
+}
+
+func (w *Wait) refuseLocked(err error) {
+	if s, m := w.session, w.session.migrator; s.wait == w {
 		s.wait = nil
 		m.applyEffects(s.name, m.machine.Cancel(s.name))
 		m.node.Go(func() { w.then(err) })
@@ -350,6 +352,9 @@ func (m *Migrator) Receive(from membership.Node, frame []byte) error {
 		if msg.Type == migration.Announce && !m.awaitRevision(m.node.Context, revision) { // nothing would repeat it
 			return
 		}
+		if msg.Type == migration.Ready && !m.awaitMembers(msg) {
+			return
+		}
 		ctx, cancel := context.WithTimeout(m.node.Context, time.Minute) // the next link repeats it
 		defer cancel()
 		if !m.awaitRevision(ctx, revision) {
@@ -376,6 +381,26 @@ func (m *Migrator) awaitRevision(ctx context.Context, revision int64) bool {
 	}
 	return true
 }
+
+// awaitMembers is awaitRevision for a Ready. If that takes long, it refuses the client, which can continue at another node.
+func (m *Migrator) awaitMembers(ready *migration.Message) bool {
+	ctx, cancel := context.WithTimeout(m.node.Context, m.node.Config.TakeoverTimeout+m.node.Replication.FailoverAfter)
+	defer cancel()
+	if m.awaitRevision(ctx, ready.Payload().Revision) {
+		return true
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.sessions[ready.Client]
+	if s == nil || s.wait == nil || !m.machine.Asks(ready.Client, ready.ID) {
+		return true // no client waits for it
+	}
+	s.wait.refuseLocked(errUnknownMembers)
+	return false
+}
+
+var errUnknownMembers = fmt.Errorf("cluster: %w, or cannot come here: this node has not learned of a change of the members; "+
+	"restore its connection to etcd", registry.ErrUnreachable)
 
 // awaitLiveRoutes waits until the router has the live routes of a node, up to a position in its volatile log. It returns false
 // if ctx ends first.

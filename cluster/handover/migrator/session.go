@@ -137,7 +137,7 @@ func (s *session) push(st step) {
 func (s *session) follow() {
 	machine := s.migrator.machine
 	state := machine.State(s.name)
-	if state.From != s.turn.owner {
+	if state.From != s.turn.owner || state.Pinned { // a pinned session may wait until a fault ends
 		s.endTurn()
 	}
 	if s.state.Copying && !state.Copying && !state.Came {

@@ -215,3 +215,19 @@ func TestArrival_ReadFails(t *testing.T) {
 		scenario.ExpectAtRest(t, x, 3)
 	})
 }
+
+// TestMigration_Undecided: a link fails before the next owner learns that it has the session. A third node refuses the client with a reason.
+func TestMigration_Undecided(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var at scenario.Trap
+		x := clustertest.Open(t, 3, clustertest.Options{Disk: at.Disk, Latency: time.Millisecond})
+		_, pub := scenario.ConnectPair(x, 1, 3)
+		at.OnRelease("c", func() { x.Cut(1, 2) })
+		x.Node(2).TryConnect(scenario.Persistent("c"))
+		scenario.ExpectUnavailable(t, x.Node(3), scenario.Persistent("c"))
+		scenario.PublishEach(t, pub, "meanwhile")
+		x.Heal()
+		scenario.Converge(x)
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(3)), "meanwhile")
+	})
+}

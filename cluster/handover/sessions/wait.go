@@ -124,7 +124,7 @@ func (s *Sessions) refusal(reg *registration, p migrator.Progress) error {
 	switch replicated := n.HasReplicas(p.Owner); {
 	case reach == recovery.Direct:
 		if p.Pinned && time.Since(reg.began) >= s.patience(p.Owner) {
-			return s.unreachable(p.Owner, "it waits there for messages of a node that has just failed, and the client can connect there")
+			return s.unreachable(p.Owner, "it waits there for a node or link that has just failed")
 		}
 	case reach == recovery.Indirect:
 		if !replicated || time.Since(reg.cut) >= n.Config.TakeoverTimeout { // after a failover, links open one by one
