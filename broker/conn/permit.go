@@ -36,23 +36,31 @@ func (s *Server) Redeem(m *mqtt.Message) bool {
 	for _, name := range [...]*string{&m.Mountpoint, &m.Topic, &m.Publisher.Mountpoint, &m.Publisher.ClientID} {
 		*name = strings.Clone(*name) // the store reads them into one allocation with the permit, which is no longer charged
 	}
-	c, v := s.checkPermit(m, p)
-	if v.Decision == hook.OK {
-		return true
+	drop := s.revocation(m, p)
+	if drop != nil {
+		drop()
 	}
-	s.Journal.Add(trace.Refusal{At: time.Now(), Key: c.Key, User: c.Username, Peer: c.Peer, What: "publish", Topic: p.Request.Topic,
-		Answer: "dropped when due", File: v.File, Line: v.Line, Reason: v.Reason})
-	s.Registry.Dropped(c.Key, m, mqtt.DropNoPermission)
-	return false
+	return drop == nil
 }
 
-// Revoked reports whether Redeem would drop a message now. It changes nothing.
-func (s *Server) Revoked(m *mqtt.Message) bool {
+// Revocation returns nil unless Redeem would drop a message now. It changes nothing; drop counts and records what Redeem would.
+func (s *Server) Revocation(m *mqtt.Message) (drop func()) {
 	if m.Permit == nil {
-		return false
+		return nil
 	}
-	_, v := s.checkPermit(m, m.Permit)
-	return v.Decision != hook.OK
+	return s.revocation(m, m.Permit)
+}
+
+func (s *Server) revocation(m *mqtt.Message, p *mqtt.Permit) (drop func()) {
+	c, v := s.checkPermit(m, p)
+	if v.Decision == hook.OK {
+		return nil
+	}
+	return func() {
+		s.Journal.Add(trace.Refusal{At: time.Now(), Key: c.Key, User: c.Username, Peer: c.Peer, What: "publish", Topic: p.Request.Topic,
+			Answer: "dropped when due", File: v.File, Line: v.Line, Reason: v.Reason})
+		s.Registry.Dropped(c.Key, m, mqtt.DropNoPermission)
+	}
 }
 
 // checkPermit returns the publisher of a message, and whether its permit still holds.

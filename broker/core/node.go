@@ -185,11 +185,91 @@ func (n *Node) beginDue(ctx context.Context, account *tenancy.Account) error {
 	}
 }
 
+// duePage decides which entries of a lane share a commit of PublishDue.
+type duePage struct {
+	*Broker
+	mountpoint string
+	tenant     bool
+	matches    *router.Batch
+
+	deliveries       int
+	growth, admitted int64             // bytes; see dueAdmitted
+	noDisk           error             // why the page has ended
+	blocked          bool              // an entry is blocked, and finding that out may have taken long
+	revoked          map[uint64]func() // by the number of an entry that has no room; see conn.Server.Revocation
+}
+
+// judge is the argument of spool.Lane.Release. An entry that would be dropped needs no room.
+func (p *duePage) judge(e spool.Entry) spool.Verdict {
+	if p.deliveries >= dueDeliveries || p.admitted >= dueAdmitted || p.blocked {
+		return spool.Verdict{Stop: true}
+	}
+	if len(p.revoked) > 0 && p.revoke(e) {
+		return spool.Verdict{}
+	}
+	growth, noDisk := p.checkDisk(e.Message)
+	var blocked error
+	if noDisk == nil {
+		blocked = p.checkReceivers(e.Message)
+	}
+	switch {
+	case noDisk == nil && blocked == nil:
+		p.growth += growth
+	case p.revoke(e):
+	case noDisk != nil:
+		p.noDisk = noDisk
+		return spool.Verdict{Stop: true}
+	default:
+		p.blocked = true
+		return spool.Verdict{Blocked: fmt.Errorf("message %s: %w", e.ID, blocked)}
+	}
+	return spool.Verdict{}
+}
+
+// revoke reports whether the publisher of an entry has lost its permission. That decision is final.
+func (p *duePage) revoke(e spool.Entry) bool {
+	drop := p.Server.Revocation(e.Message)
+	if drop != nil {
+		p.revoked[e.Number] = drop
+	}
+	return drop != nil
+}
+
+// checkDisk returns the bytes that a message adds to a tenant's share of a disk that is short, and an error if the page then exceeds it.
+func (p *duePage) checkDisk(m *mqtt.Message) (growth int64, err error) {
+	if !p.tenant || !p.Ledger.DiskIsShort(p.mountpoint) {
+		return 0, nil
+	}
+	growth = int64(max(0, p.Router.RecordedBytes(m)-m.Size())) // the space of the entry becomes free
+	return growth, p.Ledger.CheckDisk(p.mountpoint, ledger.Mountpoint(p.mountpoint), p.growth+growth)
+}
+
+// checkReceivers counts the deliveries of a message. It returns an error if its publisher would be refused for their number or for a queue.
+func (p *duePage) checkReceivers(m *mqtt.Message) error {
+	checked := p.tenant && m.QoS > mqtt.AtMostOnce
+	if checked {
+		if err := p.Server.CheckFanout(m, p.matches); err != nil {
+			return err
+		}
+	}
+	receivers := p.Router.Fanout(m, p.matches)
+	p.deliveries += receivers
+	if !checked {
+		return nil
+	}
+	err := p.Server.CheckQueues(m, p.matches)
+	if p.matches.Admitted() {
+		p.admitted += int64(receivers * m.Size())
+		p.matches = new(router.Batch)
+	}
+	return err
+}
+
 // PublishDue publishes some of the entries of a lane, in the commit that removes them, and returns
 // their number. Those that their publisher may no longer publish are dropped. Expiry intervals begin now.
 // It waits for the commits of the lane's tenant. It returns an error while the node could not acknowledge a client's message,
-// or while the next message would take the tenant beyond its share of the disk, or its publisher would be refused for a queue or
-// for the number of its receivers.
+// or while the next message would take the tenant beyond its share of the disk. A message whose publisher would be refused for a queue or
+// for the number of its receivers is blocked, see spool.Lane.Blocked.
 func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 	b := n.broker
 	account := b.Tenants.Of(lane.Mountpoint)
@@ -199,47 +279,16 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 	}
 	endTurn := sync.OnceFunc(account.EndTurn)
 	defer endTurn()
-	published, deliveries, matches := 0, 0, new(router.Batch)
-	var growth, admitted int64
-	var noRoom error
+	page := &duePage{Broker: b, mountpoint: lane.Mountpoint, tenant: account != nil, matches: new(router.Batch), revoked: map[uint64]func(){}}
+	published := 0
 	var pause time.Duration
-	tenant := account != nil
-	hasRoom := func(e spool.Entry) bool {
-		if tenant && b.Ledger.DiskIsShort(lane.Mountpoint) {
-			growth += int64(max(0, b.Router.RecordedBytes(e.Message)-e.Message.Size())) // the space of the entry becomes free
-			noRoom = b.Ledger.CheckDisk(lane.Mountpoint, ledger.Mountpoint(lane.Mountpoint), growth)
-		}
-		if noRoom == nil && e.Message.QoS > mqtt.AtMostOnce {
-			if err := b.Server.CheckFanout(e.Message, matches); err != nil {
-				noRoom = fmt.Errorf("message %s: %w", e.ID, err)
-			}
-		}
-		if noRoom != nil {
-			return false
-		}
-		receivers := b.Router.Fanout(e.Message, matches)
-		if tenant && e.Message.QoS > mqtt.AtMostOnce {
-			noRoom = b.Server.CheckQueues(e.Message, matches)
-			if matches.Admitted() {
-				admitted += int64(receivers * e.Message.Size())
-				matches = new(router.Batch)
-			}
-		}
-		deliveries += receivers
-		return noRoom == nil
-	}
-	fits := func(e spool.Entry) bool {
-		if deliveries >= dueDeliveries || admitted >= dueAdmitted {
-			return false
-		}
-		if !hasRoom(e) && b.Server.Revoked(e.Message) { // it is dropped, and must not hold back the tenant's later ones
-			noRoom = nil
-		}
-		return noRoom == nil
-	}
-	err = lane.Release(time.Now(), fits, func(due []spool.Entry, removal *store.Batch) error {
-		now, batch := time.Now(), router.Batch{Store: *removal, Checked: tenant}
+	err = lane.Release(time.Now(), page.judge, func(due []spool.Entry, removal *store.Batch) error {
+		now, batch := time.Now(), router.Batch{Store: *removal, Checked: page.tenant}
 		for i := range due {
+			if drop := page.revoked[due[i].Number]; drop != nil {
+				drop()
+				continue
+			}
 			m := *due[i].Message
 			if !b.Server.Redeem(&m) {
 				continue
@@ -263,7 +312,7 @@ func (n *Node) PublishDue(ctx context.Context, lane *spool.Lane) (int, error) {
 	endTurn()
 	retry.Sleep(ctx, pause)
 	if published == 0 {
-		return 0, cmp.Or(err, noRoom)
+		return 0, cmp.Or(err, page.noDisk)
 	}
 	return published, err
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -19,7 +20,19 @@ const (
 	maxSpans = 4096
 	// retryAfter is the pause after entries could not be read or published.
 	retryAfter = 250 * time.Millisecond
+	// maxBlocked is the number of publishers whose entries a Lane steps over. A further one holds it up.
+	maxBlocked = 1024
+	// restFactor is how much longer a Lane waits before it reads such entries again than it took to step over them.
+	restFactor = 9
 )
+
+// Verdict says what a Lane does with an entry that is due.
+type Verdict struct {
+	// Stop leaves the entry and all later ones to the next Release.
+	Stop bool
+	// Blocked, unless nil, is why the entry has to wait. The later ones of its publisher wait too, and others pass them.
+	Blocked error
+}
 
 // Lane has the due entries of one mountpoint in a Schedule. It is used by one goroutine.
 type Lane struct {
@@ -29,32 +42,50 @@ type Lane struct {
 	// spans include the numbers of all those entries that Dispatch has found. They are sorted by their beginning, and may
 	// overlap. Guarded by the schedule's lock.
 	spans []span
-	early bool // the last Release has met an entry that is not due, for example after a change of the clock
+	// early is set if the last Release has met an entry that is not due, for example after a change of the clock, or too many blocked ones.
+	early bool
+
+	blocked map[mqtt.Principal]bool
+	cause   error     // Verdict.Blocked of the first of them
+	passed  []span    // like spans, for their entries
+	retryAt time.Time // when these return to spans
 }
+
+// Blocked returns why entries wait while those of other publishers pass them, or nil.
+func (l *Lane) Blocked() error { return l.cause }
 
 // span has the numbers above after and up to through.
 type span struct{ after, through uint64 }
 
-func (l *Lane) addLocked(x span) {
-	i, _ := slices.BinarySearchFunc(l.spans, x.after+1, func(s span, n uint64) int { return cmp.Compare(s.after, n) })
-	if i > 0 && (l.spans[i-1].through >= x.after || len(l.spans) >= maxSpans) {
-		l.spans[i-1].through = max(l.spans[i-1].through, x.through)
-	} else {
-		l.spans = slices.Insert(l.spans, i, x)
+// addSpan adds x to spans that are sorted by their beginning.
+func addSpan(spans []span, x span) []span {
+	i, _ := slices.BinarySearchFunc(spans, x.after+1, func(s span, n uint64) int { return cmp.Compare(s.after, n) })
+	if i > 0 && (spans[i-1].through >= x.after || len(spans) >= maxSpans) {
+		spans[i-1].through = max(spans[i-1].through, x.through)
+		return spans
 	}
+	return slices.Insert(spans, i, x)
 }
 
-// Release removes the first entries of the lane, as far as fits accepts them. If there are any, it calls publish, which must submit
+func (l *Lane) addLocked(x span) { l.spans = addSpan(l.spans, x) }
+
+// Release removes the first entries of the lane, as far as judge accepts them. If there are any, it calls publish, which must submit
 // b with the effects of their messages and wait for the result. So a message is published in the commit that removes it. After
 // an error of publish or of the store, the entries are kept.
-func (l *Lane) Release(now time.Time, fits func(Entry) bool, publish func(due []Entry, b *store.Batch) error) error {
+func (l *Lane) Release(now time.Time, judge func(Entry) Verdict, publish func(due []Entry, b *store.Batch) error) error {
 	s := l.schedule
 	defer s.lockMountpoint(l.Mountpoint)()
 	s.mu.Lock()
+	if l.cause != nil && !now.Before(l.retryAt) {
+		for _, x := range l.passed {
+			l.addLocked(x)
+		}
+		l.blocked, l.cause, l.passed = nil, nil, nil
+	}
 	spans := l.spans[:min(len(l.spans), releasePage)]
 	l.spans = l.spans[len(spans):]
 	s.mu.Unlock()
-	list, done, err := l.read(now, spans, fits)
+	list, done, err := l.read(now, spans, judge)
 	if err == nil && len(list) > 0 {
 		var b store.Batch
 		s.removeInto(list, &b)
@@ -73,24 +104,35 @@ func (l *Lane) Release(now time.Time, fits func(Entry) bool, publish func(due []
 	return err
 }
 
-// read returns a page of the lane's entries in some spans, and the number up to which it has all of them.
-func (l *Lane) read(now time.Time, spans []span, fits func(Entry) bool) (list []Entry, done uint64, err error) {
-	room, scanned, full := pageBytes, 0, false
+// read returns a page of the lane's entries in some spans, and the number up to which it has all of them, or has passed them.
+func (l *Lane) read(now time.Time, spans []span, judge func(Entry) Verdict) (list []Entry, done uint64, err error) {
+	room, scanned, full, passes := pageBytes, 0, false, false
 	l.early = false
+	began := time.Now()
 	for _, x := range spans {
-		err = l.schedule.scan(max(done, x.after), func(e Entry) bool {
+		done = max(done, x.after)
+		err = l.schedule.scan(done, func(e Entry) bool {
 			if e.Number > x.through {
 				return false
 			}
 			own := e.Message.Mountpoint == l.Mountpoint
 			l.early = own && e.Due.After(now)
-			if full = l.early || len(list) == releasePage || room <= 0 || scanned == pageEntries || own && !fits(e); full {
+			full = l.early || len(list) == releasePage || room <= 0 || scanned == pageEntries
+			if own && !full && !l.blocked[e.Message.Owner] {
+				full = l.follow(now, e, judge(e))
+			}
+			if full {
 				return false
 			}
-			done, scanned = e.Number, scanned+1
-			if own {
-				list, room = append(list, e), room-e.Message.Size()
+			if own && l.blocked[e.Message.Owner] {
+				l.passed, passes = addSpan(l.passed, span{done, e.Number}), true
+			} else if own {
+				list = append(list, e)
 			}
+			if own {
+				room -= e.Message.Size()
+			}
+			done, scanned = e.Number, scanned+1
 			return e.Number < x.through
 		})
 		if err != nil || full {
@@ -98,7 +140,26 @@ func (l *Lane) read(now time.Time, spans []span, fits func(Entry) bool) (list []
 		}
 		done = max(done, x.through)
 	}
+	if passes {
+		l.retryAt = l.retryAt.Add(restFactor * time.Since(began))
+	}
 	return list, done, err
+}
+
+// follow notes the verdict on an entry, and reports whether the page ends before it.
+func (l *Lane) follow(now time.Time, e Entry, v Verdict) (stop bool) {
+	if v.Blocked == nil {
+		return v.Stop
+	}
+	if l.cause == nil {
+		l.blocked, l.cause, l.retryAt = map[mqtt.Principal]bool{}, v.Blocked, now.Add(retryAfter)
+	}
+	if len(l.blocked) == maxBlocked {
+		l.early = true
+		return true
+	}
+	l.blocked[e.Message.Owner] = true
+	return false
 }
 
 // dispatcher is a call of Dispatch.
@@ -232,16 +293,24 @@ func (d *dispatcher) laneLocked(ctx context.Context, mountpoint string) *Lane {
 func (d *dispatcher) serve(ctx context.Context, l *Lane) {
 	for failing := false; ctx.Err() == nil && !d.retire(l); {
 		err := d.releaseInTurn(l)
-		if err != nil && !failing && ctx.Err() == nil {
-			d.failed(l.Mountpoint, err)
+		problem := cmp.Or(err, l.cause)
+		if problem != nil && !failing && ctx.Err() == nil {
+			d.failed(l.Mountpoint, problem)
 		}
-		if failing = err != nil; failing || l.early {
+		failing = problem != nil
+		if err != nil || l.early || l.hasOnlyBlocked() {
 			select {
 			case <-time.After(retryAfter):
 			case <-ctx.Done():
 			}
 		}
 	}
+}
+
+func (l *Lane) hasOnlyBlocked() bool {
+	l.schedule.mu.Lock()
+	defer l.schedule.mu.Unlock()
+	return l.cause != nil && len(l.spans) == 0
 }
 
 func (d *dispatcher) releaseInTurn(l *Lane) error {
@@ -257,7 +326,7 @@ func (d *dispatcher) retire(l *Lane) bool {
 	s := d.schedule
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(l.spans) > 0 {
+	if len(l.spans) > 0 || l.cause != nil {
 		return false
 	}
 	delete(d.lanes, l.Mountpoint)

@@ -115,7 +115,7 @@ func TestDispatch_FewOvertakeMany(t *testing.T) {
 		defer cancel()
 		began, got := time.Now(), ""
 		s.Dispatch(ctx, func(l *Lane) error {
-			return l.Release(time.Now(), func(Entry) bool { return true }, func(due []Entry, b *store.Batch) error {
+			return l.Release(time.Now(), func(Entry) Verdict { return Verdict{} }, func(due []Entry, b *store.Batch) error {
 				for _, e := range due {
 					got += string(e.Message.Payload)
 				}

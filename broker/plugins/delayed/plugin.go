@@ -1,6 +1,7 @@
 package delayed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,9 +95,9 @@ func (p *plugin) Reload(context.Context) error {
 	return nil
 }
 
-// AlarmOverdue is raised for a mountpoint whose next message could not be published for overdueAfter.
+// AlarmOverdue is raised for a mountpoint with a message that could not be published for overdueAfter.
 var AlarmOverdue = alarm.New(alarm.Entry{Text: "delayed_overdue", Number: 99, Severity: alarm.Warning, Subject: "mountpoint",
-	Help:    "Delayed messages are due but cannot be published. They are kept, and later ones of their mountpoint wait behind them. Clears when the first is published or cancelled.",
+	Help:    "Delayed messages are due but cannot be published. They are kept, and later ones of the same user wait behind them. Clears when they are published or cancelled.",
 	Remedy:  "remove the cause that the alarm names, or cancel the first message with delayed delete",
 	Command: "delayed show"})
 
@@ -112,11 +113,13 @@ func (p *plugin) run(ctx context.Context, n *broker.Node) {
 		published, err := n.PublishDue(ctx, lane)
 		if err == nil {
 			p.published.Inc(int64(published))
+		}
+		if cause := cmp.Or(err, lane.Blocked()); cause == nil {
 			if _, was := failing.LoadAndDelete(lane.Mountpoint); was {
 				p.host.Alarms.Clear(AlarmOverdue, lane.Mountpoint)
 			}
 		} else if since, _ := failing.LoadOrStore(lane.Mountpoint, time.Now()); ctx.Err() == nil && time.Since(since.(time.Time)) >= overdueAfter {
-			p.host.Alarms.Raise(AlarmOverdue, lane.Mountpoint, fmt.Sprintf("delayed messages of %s cannot be published: %v", n.Name(), err))
+			p.host.Alarms.Raise(AlarmOverdue, lane.Mountpoint, fmt.Sprintf("delayed messages of %s cannot be published: %v", n.Name(), cause))
 		}
 		return err
 	}, func(mountpoint string, err error) {

@@ -101,6 +101,13 @@ func TestTenantRoutesInItsTurn(t *testing.T) {
 	})
 }
 
+// limitReceivers sets max_receivers of the tenant acme.
+func limitReceivers(b *brokertest.Broker, n int64) {
+	l := tenancy.NoLimits()
+	l.Receivers = n
+	b.Tenants.Update(map[string]*tenancy.Limits{"acme": &l})
+}
+
 // banOfClient is a plugin that refuses a client identifier once it is active.
 type banOfClient struct {
 	broker.Plugin
@@ -123,17 +130,12 @@ func TestTooManyReceivers(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ban := &banOfClient{Plugin: brokertest.Hooks("bans", nil), id: "wide"}
 			b := start(t, brokertest.Options{Plugins: []broker.Plugin{ban}, Set: []string{"listener.tcp.default.mountpoint=acme", "plugins.bans=on"}})
-			limit := func(n int64) {
-				l := tenancy.NoLimits()
-				l.Receivers = n
-				b.Tenants.Update(map[string]*tenancy.Limits{"acme": &l})
-			}
 			overdue := func() bool {
 				<-time.After(10 * time.Second)
 				return slices.ContainsFunc(b.Alarms.Active(), func(a alarm.Alarm) bool { return a.Name == AlarmOverdue && a.Subject == "acme" })
 			}
 			pub, subs := connect(b, "pub"), []*brokertest.Client{connect(b, "a"), connect(b, "b")}
-			limit(1)
+			limitReceivers(b, 1)
 			subs[0].Subscribe(mqtt.AtLeastOnce, "#")
 			for _, topic := range []string{"wide", "narrow"} {
 				if ack := send(connect(b, topic), prefix+"1/"+topic, ""); ack.Code.IsError() {
@@ -155,7 +157,7 @@ func TestTooManyReceivers(t *testing.T) {
 					t.Fatal(err)
 				}
 			case "raise":
-				limit(2)
+				limitReceivers(b, 2)
 				for _, c := range subs {
 					if m := c.Take(); m.Topic != "wide" || m.QoS != mqtt.AtLeastOnce {
 						t.Errorf("got %s with QoS %d", m.Topic, m.QoS)
@@ -167,4 +169,43 @@ func TestTooManyReceivers(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestBlockedUserDelaysNoOther: messages that wait for their receivers keep their order, and those of other users of the tenant pass them.
+func TestBlockedUserDelaysNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, brokertest.Options{Set: []string{"listener.tcp.default.mountpoint=acme", "check_usernames=off"}})
+		user := func(name string) *brokertest.Client {
+			c, _ := b.Connect(packet.Connect{Version: mqtt.V5, ClientID: name, HasUsername: true, Username: name})
+			return c
+		}
+		kim, lou, sub := user("kim"), user("lou"), connect(b, "sub")
+		limitReceivers(b, 1)
+		sub.Subscribe(mqtt.AtLeastOnce, "#")
+		const count = 600 // more than a page
+		began := time.Now()
+		send(kim, prefix+"1/wide", "")
+		for i := range count {
+			send(kim, prefix+"1/kim", fmt.Sprint(i))
+			send(lou, prefix+"1/lou", fmt.Sprint(i))
+		}
+		kim.Subscribe(mqtt.AtLeastOnce, "wide")
+		for i := range count {
+			expect(t, sub, fmt.Sprint("lou=", i), began.Add(time.Second))
+		}
+		for range 10 {
+			send(kim, prefix+"1/kim", "late")
+			send(lou, prefix+"1/lou", "late")
+			expect(t, sub, "lou=late", time.Now().Add(time.Second).Truncate(time.Second))
+		}
+		if !slices.ContainsFunc(b.Alarms.Active(), func(a alarm.Alarm) bool { return a.Name == AlarmOverdue }) {
+			t.Error("the messages of others hide the alarm")
+		}
+		limitReceivers(b, 2)
+		began = time.Now()
+		expect(t, sub, "wide=", began)
+		for i := range count {
+			expect(t, sub, fmt.Sprint("kim=", i), began)
+		}
+	})
 }
