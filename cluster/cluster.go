@@ -77,7 +77,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	p.Dropped = func(m *mqtt.Message, r mqtt.DropReason) { b.Registry.OnDrop(mqtt.SessionKey{}, m, r) }
 	p.WaitingWill, p.Pace = b.Server.WaitingWill, b.Server.Pace
 	p.InTenantTurn, p.MemoryPool = b.Server.InTenantTurn, b.Node.MemoryPool
-	p.Spans = b.Server.Spans
+	p.Spans, p.Admission = b.Server.Spans, b.Server.Admission
 	if p.Replication.Failover > 0 {
 		b.Ledger.ExpectFailovers()
 	}

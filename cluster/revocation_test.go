@@ -80,6 +80,7 @@ type revocationKind struct {
 	endsSessions  bool   // kim does not get its sessions again
 	tenant        bool   // all clients belong to one
 	keepsDeferred bool   // kim's wills and delayed messages are still published
+	leases        bool   // the nodes need a lease, as with replicas
 	sparkplug     bool   // the only path is that of birth certificates, whose topics replace secret/# in all rules
 }
 
@@ -336,7 +337,11 @@ func newRevocationRig(t *testing.T, kind revocationKind, size int) *revocationRi
 	if kind.atLogin {
 		r.method = "JWT"
 	}
-	r.nodes = clustertest.Open(t, size, clustertest.Options{QueuePage: 4 << 10,
+	var failover time.Duration
+	if kind.leases {
+		failover = scenario.FailoverAfter
+	}
+	r.nodes = clustertest.Open(t, size, clustertest.Options{QueuePage: 4 << 10, Failover: failover, FailoverAfter: failover,
 		Set: append([]string{"allow_anonymous=off", "stream.s.topic=secret/stream/+", "queue.q.topic=secret/jobs/+", "users.scram_iterations=0",
 			"plugins.jwt=on", "jwt.main.secret=" + tokenSecret, "jwt.main.audience=mqtt"}, kind.set...),
 		Plugins: func() []broker.Plugin {
@@ -560,6 +565,41 @@ func TestRevocation_NodeCutOff(t *testing.T) {
 					})
 				})
 			}
+		}
+	}
+}
+
+// TestRevocation_DueOnAbsentNode: a will and a delayed message become due while their node is away, and has missed a revocation. It is slow to
+// store that when it returns. A node that is cut off and needs no lease decides by what it knows.
+func TestRevocation_DueOnAbsentNode(t *testing.T) {
+	for _, command := range []string{"role allow role=r topic=other", "user revoke username=kim role=r", "ban add username=kim"} {
+		for _, fault := range []struct{ killed, leases bool }{{true, false}, {true, true}, {false, true}} {
+			t.Run(fmt.Sprintf("%s/%+v", command, fault), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					afterRestart := []string{"acl.acl_file=" + os.DevNull}
+					r := newRevocationRig(t, revocationKind{grant: byRole, leases: fault.leases, set: afterRestart}, 3)
+					scenario.Sleep(scenario.FailoverAfter)
+					watcher := r.staff("watcher", "secret/deferred/+")
+					r.deferTwo()
+					scenario.Quiesce()
+					if fault.killed {
+						r.first.Kill()
+					} else {
+						scenario.Isolate(r.nodes, 1)
+					}
+					commands(command)(r)
+					scenario.Sleep(deferredAfter + 20*time.Second)
+					r.first.Files.Slow.Add(1)
+					if r.nodes.Heal(); fault.killed {
+						r.first.Start()
+					}
+					scenario.Sleep(30 * time.Second)
+					readAll([]*inbox{watcher}, true)
+					if want := map[bool]int{true: 2}[strings.HasPrefix(command, "role allow")]; len(watcher.topics) != want {
+						t.Errorf("%v were published, want %d", watcher.topics, want)
+					}
+				})
+			})
 		}
 	}
 }

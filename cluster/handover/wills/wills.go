@@ -129,9 +129,9 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 // fenced reports whether the store has failed for the rest of this incarnation.
 func (w *Wills) fenced() bool { return w.node.Store.Refuses(false) != nil }
 
-// canPublish reports whether a will would reach all persistent sessions.
+// canPublish reports whether a will would reach all persistent sessions, and be authorized by current records.
 func (w *Wills) canPublish(pending *due) bool {
-	return w.lease.Held() && w.node.Registry.WillReserve.Refuses(pending.key.Mountpoint) == nil
+	return w.lease.Held() && w.node.Admission.Opened() && w.node.Registry.WillReserve.Refuses(pending.key.Mountpoint) == nil
 }
 
 // superseded reports whether the client has connected to another node. Called with the table's lock held.
@@ -239,7 +239,7 @@ func (w *Wills) awaitPeers(ctx context.Context, mountpoint string) {
 	}
 }
 
-// awaitLease waits for the lease, for local.Patience at most, if a will of a client is held. Other nodes can ask for a session
+// awaitLease waits for the lease and the shared records, for local.Patience at most, if a will of a client is held. Other nodes can ask for a session
 // before a node that starts has its first lease, and with it the subscriptions that were made in its absence.
 func (w *Wills) awaitLease(name string) {
 	w.table.Lock()
@@ -249,5 +249,6 @@ func (w *Wills) awaitLease(name string) {
 		ctx, cancel := context.WithTimeout(w.node.Context, local.Patience)
 		defer cancel()
 		_ = w.lease.Wait(ctx) // without a quorum, the will still has to precede the next connection
+		_ = w.node.Admission.Wait(ctx)
 	}
 }

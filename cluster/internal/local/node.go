@@ -73,6 +73,11 @@ type Parts struct {
 	Paced func() bool
 	// Reserved reports whether a session belongs to a plugin.
 	Reserved func(mqtt.SessionKey) bool
+	// Admission is conn.Server.Admission. It opens when a node that starts has the shared records of the reachable members.
+	Admission interface {
+		Opened() bool
+		Wait(context.Context) error
+	}
 	// WaitingWill is the method of conn.Server.
 	WaitingWill func(key mqtt.SessionKey) <-chan struct{}
 	// PublishWill routes a will, see registry.Deps.Publish.
