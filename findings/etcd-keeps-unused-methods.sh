@@ -4,7 +4,7 @@
 # Expected: etcd adds its own code to a program, and nothing else.
 # Seen: the server calls backend.VerifyBackendConsistency, which does nothing unless ETCD_VERIFY is set but links
 # cmp.Diff of go-cmp. That looks up methods by reflection, so the linker keeps every exported method of every type
-# that is converted to an interface. In LuneMQ this was 12 of 74 MB; see patch_modules in packaging/image/build.
+# that is converted to an interface. In LuneMQ this was 12 of 74 MB; see packaging/cmp.
 set -euo pipefail
 work=$(mktemp -d)
 trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT

@@ -1,7 +1,8 @@
 // Package cmp replaces github.com/google/go-cmp/cmp in the programs that are shipped; see the script flags.
 //
 // The embedded etcd calls Diff in a self-check that only ETCD_VERIFY enables. The original looks up methods by their index, so the
-// linker would have to keep every exported method of all packages. That makes lunemq 12 MB larger, on disk and in memory.
+// linker would have to keep every exported method of all packages. That makes lunemq 12 MB larger, on disk and in memory
+// (findings/etcd-keeps-unused-methods.sh).
 package cmp
 
 import (
