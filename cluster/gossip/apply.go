@@ -155,10 +155,7 @@ func (t *Table) recoverOwn(now time.Time, p *peer, m *Records) {
 		return
 	}
 	if c.kept != nil {
-		t.giveUp(m.Log, p.overruled, c.at, c.lost, c.kept)
-	}
-	if c.kept != nil && m.Log.Durable && p.overruled != 0 {
-		t.dropFormer(p)
+		t.giveUp(p, m.Log, c)
 	}
 	c.asking, c.kept, c.ready = false, nil, true
 	for _, other := range p.streams {

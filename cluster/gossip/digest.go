@@ -172,7 +172,7 @@ func (t *Table) compare(now time.Time, p *peer, x LogMark) {
 	case x.Have <= s.Have && t.peers[l.Node] != nil: // its writer streams it
 	case x.Have > s.Have:
 		t.want(now, p, l, s, s.Have, false)
-	case x.Have == s.Have && x.Sum != s.sum && t.peek(Log{l.Node, true}).Overruled == 0:
+	case x.Have == s.Have && x.Sum != s.sum && !s.dropped && t.peek(Log{l.Node, true}).Overruled == 0:
 		// Only the writer knows which replica is right. Until it is back, the replicas are merged, unless that could
 		// bring back values whose deletions were forgotten.
 		t.want(now, p, l, s, 0, true)

@@ -26,7 +26,7 @@
 // sent the clock up to which deletions were forgotten, and withdraws its older records that the peer
 // no longer has. Writes of retained messages that the peer never received stay.
 //
-// A value that its writer has sent but not stored is taken over by the nodes that have it (gap.go).
+// A value or deletion that its writer has sent but not stored is taken over by the nodes that have it (gap.go).
 //
 // The retained messages of a node that leaves move to the logs of the others, in pages if they are many (members.go).
 //

@@ -373,25 +373,18 @@ func TestLostTail_Relayed(t *testing.T) {
 		put := func(h *host, value string) {
 			h.t.Put(true, kindKept, "k", Stamp{Clock: h.t.Clock(w.now), Node: h.id}, []byte(value))
 		}
-		connectOnly := func(x, y *host) {
-			w.cut = map[[2]Node]bool{pair(a.id, b.id): true, pair(a.id, c.id): true, pair(b.id, c.id): true}
-			delete(w.cut, pair(x.id, y.id))
-			for end := w.now.Add(3 * time.Second); w.now.Before(end); {
-				w.step(t)
-			}
-		}
 		put(b, "acknowledged")
 		w.settle(t)
 		stored := clone(a.disk)
 		put(a, "not stored")
-		connectOnly(a, b)
+		w.connectOnly(t, a, b)
 		for range restarts {
 			w.stop(a, false)
 			a.disk = stored
 			w.start(a)
-			connectOnly(a, c)
+			w.connectOnly(t, a, c)
 		}
-		connectOnly(b, c)
+		w.connectOnly(t, b, c)
 		clear(w.cut)
 		w.settle(t)
 		for _, h := range w.each() {
@@ -400,6 +393,41 @@ func TestLostTail_Relayed(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestLostTail_RelayedDeletion: the same with a deletion. The older value on the disk of its writer must not replace the withdrawn one.
+func TestLostTail_RelayedDeletion(t *testing.T) {
+	w := newWorld(1, 3)
+	a, b, c := w.each()[0], w.each()[1], w.each()[2]
+	stamp := func(h *host) Stamp { return Stamp{Clock: h.t.Clock(w.now), Node: h.id} }
+	a.t.Put(true, kindKept, "k", stamp(a), []byte("old"))
+	w.settle(t)
+	stored := clone(a.disk)
+	b.t.Put(true, kindKept, "k", stamp(b), []byte("acknowledged"))
+	w.connectOnly(t, a, b)
+	a.t.Delete(true, kindKept, "k", stamp(a))
+	w.connectOnly(t, a, b)
+	w.stop(a, false)
+	a.disk = stored
+	w.start(a)
+	w.connectOnly(t, a, c)
+	w.connectOnly(t, b, c)
+	w.settle(t)
+	for _, h := range w.each() {
+		if e := h.t.Get(kindKept, "k"); e.Present {
+			t.Errorf("node %d has %q", h.id, e.Value)
+		}
+	}
+}
+
+// connectOnly cuts all other links for three seconds, and leaves them cut.
+func (w *world) connectOnly(t *testing.T, x, y *host) {
+	for a := range w.nodes {
+		for b := range w.nodes {
+			w.cut[pair(a, b)] = pair(a, b) != pair(x.id, y.id)
+		}
+	}
+	w.pass(t, 3*time.Second)
 }
 
 // TestLostTail_Withdrawal: a writer has seen the deletion of its value, but not stored that. Its next incarnation first meets a node that

@@ -187,6 +187,9 @@ func (t *Table) accept(n Node, c Clock) {
 	if s := t.logs[l]; s != nil && s.Overruled != 0 && c >= s.Overruled {
 		s.Overruled = 0
 		t.st.Mark(l, s.Marks)
+		if m := t.members[n]; m != nil {
+			m.overruled = true
+		}
 	}
 }
 
@@ -199,6 +202,7 @@ func (t *Table) dropFormer(p *peer) {
 		if l.Node == t.c.Self || !l.Durable || s.orphan == nil && (current || t.peers[l.Node] != nil) {
 			continue
 		}
+		s.dropped = true
 		var gone []Record
 		t.st.After(l, 0, func(r Record) bool {
 			if r.Op == Put && t.inherits(&r) && r.Stamp.Clock <= p.overruled {
@@ -226,15 +230,22 @@ func (t *Table) Accepting() (stored func()) {
 	}
 }
 
-// giveUp withdraws own values of shared keys that a peer no longer has, if they date from up to a
-// clock or a number. The peer has received the log up to seen. A later write of an inherited kind stays: no
-// forgotten deletion knew of it.
-func (t *Table) giveUp(l Log, overruled Clock, seen, upTo Seq, kept map[recordKey]bool) {
+// giveUp withdraws own values of shared keys that a peer no longer has, if they date from up to the clock of its overruling, or from up to
+// stream.lost. A write of an inherited kind that the peer has not received stays: no forgotten deletion knew of it.
+//
+// The values of former members are given up too, because the peer has inherited them, unless this node has overruled the peer as well.
+// After such a partition both would otherwise rely on each other's copies.
+func (t *Table) giveUp(p *peer, l Log, c *stream) {
+	m := t.members[p.node]
+	mutual := m != nil && m.overruled || t.peek(Log{p.node, true}).Overruled != 0
+	if l.Durable && p.overruled != 0 && !mutual {
+		t.dropFormer(p)
+	}
 	var gone []Record
 	t.st.After(l, 0, func(r Record) bool {
-		unseen := r.Seq > seen && r.Stamp.Node == t.c.Self && t.c.Inherited != nil && t.c.Inherited(r.Kind)
-		old := r.Stamp.Clock <= overruled && !unseen || r.Seq <= upTo
-		if r.Op == Put && r.Kind&Shared != 0 && old && !kept[recordKey{r.Kind, r.Key}] {
+		unseen := r.Seq > c.at && (r.Stamp.Node == t.c.Self || mutual) && t.inherits(&r)
+		old := r.Stamp.Clock <= p.overruled && !unseen || r.Seq <= c.lost
+		if r.Op == Put && r.Kind&Shared != 0 && old && !c.kept[recordKey{r.Kind, r.Key}] {
 			gone = append(gone, r)
 		}
 		return true

@@ -28,7 +28,7 @@ func (t *Table) writeGap() {
 	t.add(Log{t.c.Self, true}, Record{Kind: kindGap, Op: Put, Key: strconv.Itoa(int(t.c.Incarnation % maxGaps)), Value: value})
 }
 
-// adoptGap removes the inherited values in a gap of another node's log, and writes those that still win to the own log.
+// adoptGap removes the inherited values and deletions in a gap of another node's log, and writes those that still win to the own log.
 // It skips those that their writer has recovered in the records that follow.
 func (t *Table) adoptGap(l Log, s *logState, gap []byte, following []Record) {
 	if len(gap) != 16 || t.c.Inherited == nil {
@@ -42,7 +42,7 @@ func (t *Table) adoptGap(l Log, s *logState, gap []byte, following []Record) {
 	}
 	var lost []Record
 	t.st.After(l, after, func(r Record) bool {
-		if r.Seq < before && r.Op == Put && r.Kind&Shared != 0 && t.c.Inherited(r.Kind) && r.Stamp.Clock > overruled {
+		if r.Seq < before && r.Op != Withdraw && t.inherits(&r) && r.Stamp.Clock > overruled {
 			lost = append(lost, r)
 		}
 		return r.Seq < before

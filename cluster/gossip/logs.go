@@ -17,6 +17,8 @@ type logState struct {
 	reset  *reset  // set while the log is sent from its beginning
 	orphan *orphan // set if the writer has left
 	newest Seq     // of the records that were stored; above Have while a reset is incomplete
+	// dropped is set by dropFormer. The log is then not merged with replicas that may still have those values.
+	dropped bool
 	// lastTombs is the length of tombs after the last Tick.
 	lastTombs int
 	// behind is Have + 1 at the writer's last digest, so that 0 is none.

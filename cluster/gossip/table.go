@@ -79,8 +79,9 @@ type Table struct {
 
 // member is the state of another member, connected or not.
 type member struct {
-	lastSeen time.Time // when it last sent a digest or joined
-	marks    map[Log]Seq
+	lastSeen  time.Time // when it last sent a digest or joined
+	marks     map[Log]Seq
+	overruled bool // it has accepted an overruling of this incarnation
 }
 
 // New returns a table over the content of a storage. It clears this node's log of its last incarnation. The logs of

@@ -331,3 +331,24 @@ func TestInherit_EqualCopies(t *testing.T) {
 	x.tamper = nil
 	x.expectFrom(t, 0)
 }
+
+// TestInherit_LongPartition: each side forgets a deletion without the other, and one or both inherit. No value is lost.
+func TestInherit_LongPartition(t *testing.T) {
+	for _, both := range []bool{false, true} {
+		x := newInheritance(t)
+		x.stop(x.leaver, false)
+		x.cut[pair(x.a.id, x.b.id)] = true
+		x.a.t.Members(x.now, []Node{x.a.id, x.b.id})
+		if both {
+			x.remove()
+		}
+		for _, h := range []*host{x.a, x.b} {
+			h.t.Delete(true, kindKept, fmt.Sprint("of", h.id), Stamp{Clock: h.t.Clock(x.now), Node: h.id})
+		}
+		x.pass(t, 90*time.Second)
+		clear(x.cut)
+		x.pass(t, 5*time.Second)
+		x.remove()
+		x.expectFrom(t, 0)
+	}
+}
