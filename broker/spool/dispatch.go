@@ -20,17 +20,15 @@ const (
 	maxSpans = 4096
 	// retryAfter is the pause after entries could not be read or published.
 	retryAfter = 250 * time.Millisecond
-	// maxBlocked is the number of publishers whose entries a Lane steps over. A further one holds it up.
+	// maxBlocked is the number of users whose entries a Lane steps over. A further one holds it up.
 	maxBlocked = 1024
-	// restFactor is how much longer a Lane waits before it reads such entries again than it took to step over them.
-	restFactor = 9
 )
 
 // Verdict says what a Lane does with an entry that is due.
 type Verdict struct {
 	// Stop leaves the entry and all later ones to the next Release.
 	Stop bool
-	// Blocked, unless nil, is why the entry has to wait. The later ones of its publisher wait too, and others pass them.
+	// Blocked, unless nil, is why the entry has to wait. The later ones of its user wait too, and others pass them.
 	Blocked error
 }
 
@@ -42,58 +40,78 @@ type Lane struct {
 	// spans include the numbers of all those entries that Dispatch has found. They are sorted by their beginning, and may
 	// overlap. Guarded by the schedule's lock.
 	spans []span
-	// early is set if the last Release has met an entry that is not due, for example after a change of the clock, or too many blocked ones.
+	// early is set if the last Release has met an entry that is not due, for example after a change of the clock, or too many blocked users.
 	early bool
 
-	blocked map[mqtt.Principal]bool
-	cause   error     // Verdict.Blocked of the first of them
-	passed  []span    // like spans, for their entries
-	retryAt time.Time // when these return to spans
+	blocked []*blockedUser // oldest first
+	retried bool           // the last Release was for one of them
 }
 
-// Blocked returns why entries wait while those of other publishers pass them, or nil.
-func (l *Lane) Blocked() error { return l.cause }
+// blockedUser has entries that those of other users pass.
+type blockedUser struct {
+	user    mqtt.Principal // see userOf
+	numbers span           // includes its entries that the lane has stepped over
+	cause   error
+	retryAt time.Time
+}
+
+// userOf returns whose order an entry keeps. Anonymous clients count as one user, since their addresses change.
+func userOf(e *Entry) (p mqtt.Principal) {
+	if e.Message.Owner.Username() != "" {
+		p = e.Message.Owner
+	}
+	return p
+}
+
+// Blocked returns why entries wait while those of other users pass them, or nil.
+func (l *Lane) Blocked() error {
+	if len(l.blocked) == 0 {
+		return nil
+	}
+	return l.blocked[0].cause
+}
+
+// nextRetry returns the blocked user that has waited longest, or nil if none is due.
+func (l *Lane) nextRetry(now time.Time) (next *blockedUser) {
+	for _, u := range l.blocked {
+		if !u.retryAt.After(now) && (next == nil || u.retryAt.Before(next.retryAt)) {
+			next = u
+		}
+	}
+	return next
+}
 
 // span has the numbers above after and up to through.
 type span struct{ after, through uint64 }
 
-// addSpan adds x to spans that are sorted by their beginning.
-func addSpan(spans []span, x span) []span {
-	i, _ := slices.BinarySearchFunc(spans, x.after+1, func(s span, n uint64) int { return cmp.Compare(s.after, n) })
-	if i > 0 && (spans[i-1].through >= x.after || len(spans) >= maxSpans) {
-		spans[i-1].through = max(spans[i-1].through, x.through)
-		return spans
+func (l *Lane) addLocked(x span) {
+	i, _ := slices.BinarySearchFunc(l.spans, x.after+1, func(s span, n uint64) int { return cmp.Compare(s.after, n) })
+	if i > 0 && (l.spans[i-1].through >= x.after || len(l.spans) >= maxSpans) {
+		l.spans[i-1].through = max(l.spans[i-1].through, x.through)
+	} else {
+		l.spans = slices.Insert(l.spans, i, x)
 	}
-	return slices.Insert(spans, i, x)
 }
 
-func (l *Lane) addLocked(x span) { l.spans = addSpan(l.spans, x) }
-
-// Release removes the first entries of the lane, as far as judge accepts them. If there are any, it calls publish, which must submit
-// b with the effects of their messages and wait for the result. So a message is published in the commit that removes it. After
-// an error of publish or of the store, the entries are kept.
+// Release removes the first entries of the lane, or in turn those of a blocked user, as far as judge accepts them. If there are any, it calls
+// publish, which must submit b with the effects of their messages and wait for the result. So a message is published in the commit that
+// removes it. After an error of publish or of the store, the entries are kept.
 func (l *Lane) Release(now time.Time, judge func(Entry) Verdict, publish func(due []Entry, b *store.Batch) error) error {
 	s := l.schedule
 	defer s.lockMountpoint(l.Mountpoint)()
+	u := l.nextRetry(now)
 	s.mu.Lock()
-	if l.cause != nil && !now.Before(l.retryAt) {
-		for _, x := range l.passed {
-			l.addLocked(x)
-		}
-		l.blocked, l.cause, l.passed = nil, nil, nil
+	l.retried = u != nil && (!l.retried || len(l.spans) == 0)
+	var spans []span
+	if !l.retried {
+		spans = l.spans[:min(len(l.spans), releasePage)]
+		l.spans = l.spans[len(spans):]
 	}
-	spans := l.spans[:min(len(l.spans), releasePage)]
-	l.spans = l.spans[len(spans):]
 	s.mu.Unlock()
-	list, done, err := l.read(now, spans, judge)
-	if err == nil && len(list) > 0 {
-		var b store.Batch
-		s.removeInto(list, &b)
-		err = publish(list, &b)
+	if l.retried {
+		return l.retry(now, u, judge, publish)
 	}
-	if err != nil {
-		done = 0
-	}
+	done, err := l.release(now, spans, func(e Entry) choice { return l.choose(now, e, judge) }, publish)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, x := range slices.Backward(spans) {
@@ -104,33 +122,95 @@ func (l *Lane) Release(now time.Time, judge func(Entry) Verdict, publish func(du
 	return err
 }
 
-// read returns a page of the lane's entries in some spans, and the number up to which it has all of them, or has passed them.
-func (l *Lane) read(now time.Time, spans []span, judge func(Entry) Verdict) (list []Entry, done uint64, err error) {
-	room, scanned, full, passes := pageBytes, 0, false, false
+// choice is what read does with a due entry of the lane's mountpoint.
+type choice uint8
+
+const (
+	take choice = iota
+	stepOver
+	endPage
+)
+
+// choose takes an entry, or leaves it to its blocked user.
+func (l *Lane) choose(now time.Time, e Entry, judge func(Entry) Verdict) choice {
+	user := userOf(&e)
+	if i := slices.IndexFunc(l.blocked, func(u *blockedUser) bool { return u.user == user }); i >= 0 {
+		x := &l.blocked[i].numbers
+		x.after, x.through = min(x.after, e.Number-1), max(x.through, e.Number)
+		return stepOver
+	}
+	switch v := judge(e); {
+	case v.Stop:
+		return endPage
+	case v.Blocked == nil:
+		return take
+	case len(l.blocked) == maxBlocked:
+		l.early = true
+		return endPage
+	default:
+		l.blocked = append(l.blocked, &blockedUser{user, span{e.Number - 1, e.Number}, v.Blocked, now.Add(retryAfter)})
+		return stepOver
+	}
+}
+
+// retry is Release for a blocked user.
+func (l *Lane) retry(now time.Time, u *blockedUser, judge func(Entry) Verdict, publish func([]Entry, *store.Batch) error) error {
+	u.retryAt = now
+	done, err := l.release(now, []span{u.numbers}, func(e Entry) choice {
+		if userOf(&e) != u.user {
+			return stepOver
+		}
+		v := judge(e)
+		if v.Blocked != nil {
+			u.cause, u.retryAt = v.Blocked, now.Add(retryAfter)
+		}
+		if v.Stop || v.Blocked != nil {
+			return endPage
+		}
+		return take
+	}, publish)
+	u.numbers.after = max(u.numbers.after, done)
+	if done >= u.numbers.through {
+		l.blocked = slices.DeleteFunc(l.blocked, func(o *blockedUser) bool { return o == u })
+	}
+	return err
+}
+
+// release publishes a page of the entries in some spans, and returns the number up to which it has dealt with all of them.
+func (l *Lane) release(now time.Time, spans []span, choose func(Entry) choice, publish func([]Entry, *store.Batch) error) (done uint64, err error) {
+	list, done, err := l.read(now, spans, choose)
+	if err == nil && len(list) > 0 {
+		var b store.Batch
+		l.schedule.removeInto(list, &b)
+		err = publish(list, &b)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return done, nil
+}
+
+// read returns a page of the lane's entries in some spans, and the number up to which it has taken or stepped over all of them.
+func (l *Lane) read(now time.Time, spans []span, choose func(Entry) choice) (list []Entry, done uint64, err error) {
+	room, scanned, full := pageBytes, 0, false
 	l.early = false
-	began := time.Now()
 	for _, x := range spans {
-		done = max(done, x.after)
-		err = l.schedule.scan(done, func(e Entry) bool {
+		err = l.schedule.scan(max(done, x.after), func(e Entry) bool {
 			if e.Number > x.through {
 				return false
 			}
 			own := e.Message.Mountpoint == l.Mountpoint
 			l.early = own && e.Due.After(now)
 			full = l.early || len(list) == releasePage || room <= 0 || scanned == pageEntries
-			if own && !full && !l.blocked[e.Message.Owner] {
-				full = l.follow(now, e, judge(e))
+			if own && !full {
+				c := choose(e)
+				if c == take {
+					list = append(list, e)
+				}
+				full, room = c == endPage, room-e.Message.Size()
 			}
 			if full {
 				return false
-			}
-			if own && l.blocked[e.Message.Owner] {
-				l.passed, passes = addSpan(l.passed, span{done, e.Number}), true
-			} else if own {
-				list = append(list, e)
-			}
-			if own {
-				room -= e.Message.Size()
 			}
 			done, scanned = e.Number, scanned+1
 			return e.Number < x.through
@@ -140,26 +220,7 @@ func (l *Lane) read(now time.Time, spans []span, judge func(Entry) Verdict) (lis
 		}
 		done = max(done, x.through)
 	}
-	if passes {
-		l.retryAt = l.retryAt.Add(restFactor * time.Since(began))
-	}
 	return list, done, err
-}
-
-// follow notes the verdict on an entry, and reports whether the page ends before it.
-func (l *Lane) follow(now time.Time, e Entry, v Verdict) (stop bool) {
-	if v.Blocked == nil {
-		return v.Stop
-	}
-	if l.cause == nil {
-		l.blocked, l.cause, l.retryAt = map[mqtt.Principal]bool{}, v.Blocked, now.Add(retryAfter)
-	}
-	if len(l.blocked) == maxBlocked {
-		l.early = true
-		return true
-	}
-	l.blocked[e.Message.Owner] = true
-	return false
 }
 
 // dispatcher is a call of Dispatch.
@@ -293,12 +354,12 @@ func (d *dispatcher) laneLocked(ctx context.Context, mountpoint string) *Lane {
 func (d *dispatcher) serve(ctx context.Context, l *Lane) {
 	for failing := false; ctx.Err() == nil && !d.retire(l); {
 		err := d.releaseInTurn(l)
-		problem := cmp.Or(err, l.cause)
+		problem := cmp.Or(err, l.Blocked())
 		if problem != nil && !failing && ctx.Err() == nil {
 			d.failed(l.Mountpoint, problem)
 		}
 		failing = problem != nil
-		if err != nil || l.early || l.hasOnlyBlocked() {
+		if err != nil || l.early || l.awaitsRetry() {
 			select {
 			case <-time.After(retryAfter):
 			case <-ctx.Done():
@@ -307,10 +368,11 @@ func (d *dispatcher) serve(ctx context.Context, l *Lane) {
 	}
 }
 
-func (l *Lane) hasOnlyBlocked() bool {
+// awaitsRetry reports whether all entries of the lane are those of blocked users that have just been tried.
+func (l *Lane) awaitsRetry() bool {
 	l.schedule.mu.Lock()
 	defer l.schedule.mu.Unlock()
-	return l.cause != nil && len(l.spans) == 0
+	return len(l.spans) == 0 && len(l.blocked) > 0 && l.nextRetry(time.Now()) == nil
 }
 
 func (d *dispatcher) releaseInTurn(l *Lane) error {
@@ -326,7 +388,7 @@ func (d *dispatcher) retire(l *Lane) bool {
 	s := d.schedule
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(l.spans) > 0 || l.cause != nil {
+	if len(l.spans)+len(l.blocked) > 0 {
 		return false
 	}
 	delete(d.lanes, l.Mountpoint)

@@ -196,7 +196,7 @@ func TestBlockedUserDelaysNoOther(t *testing.T) {
 		for range 10 {
 			send(kim, prefix+"1/kim", "late")
 			send(lou, prefix+"1/lou", "late")
-			expect(t, sub, "lou=late", time.Now().Add(time.Second).Truncate(time.Second))
+			expect(t, sub, "lou=late", time.Now().Add(time.Second))
 		}
 		if !slices.ContainsFunc(b.Alarms.Active(), func(a alarm.Alarm) bool { return a.Name == AlarmOverdue }) {
 			t.Error("the messages of others hide the alarm")
