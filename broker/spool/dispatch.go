@@ -111,7 +111,11 @@ func (l *Lane) Release(now time.Time, judge func(Entry) Verdict, publish func(du
 	if l.retried {
 		return l.retry(now, u, judge, publish)
 	}
+	blocked := len(l.blocked)
 	done, err := l.release(now, spans, func(e Entry) choice { return l.choose(now, e, judge) }, publish)
+	if err != nil { // these users may have earlier entries in the page
+		l.blocked = l.blocked[:blocked]
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, x := range slices.Backward(spans) {
@@ -160,9 +164,9 @@ func (l *Lane) retry(now time.Time, u *blockedUser, judge func(Entry) Verdict, p
 		if userOf(&e) != u.user {
 			return stepOver
 		}
-		v := judge(e)
-		if v.Blocked != nil {
-			u.cause, u.retryAt = v.Blocked, now.Add(retryAfter)
+		began, v := time.Now(), judge(e)
+		if v.Blocked != nil { // all users together get a tenth of the time at most
+			u.cause, u.retryAt = v.Blocked, now.Add(max(retryAfter, time.Duration(10*len(l.blocked))*time.Since(began)))
 		}
 		if v.Stop || v.Blocked != nil {
 			return endPage
@@ -359,7 +363,7 @@ func (d *dispatcher) serve(ctx context.Context, l *Lane) {
 			d.failed(l.Mountpoint, problem)
 		}
 		failing = problem != nil
-		if err != nil || l.early || l.awaitsRetry() {
+		if err != nil || l.idle() {
 			select {
 			case <-time.After(retryAfter):
 			case <-ctx.Done():
@@ -368,11 +372,11 @@ func (d *dispatcher) serve(ctx context.Context, l *Lane) {
 	}
 }
 
-// awaitsRetry reports whether all entries of the lane are those of blocked users that have just been tried.
-func (l *Lane) awaitsRetry() bool {
+// idle reports whether the lane has entries, but none that Release should try now.
+func (l *Lane) idle() bool {
 	l.schedule.mu.Lock()
 	defer l.schedule.mu.Unlock()
-	return len(l.spans) == 0 && len(l.blocked) > 0 && l.nextRetry(time.Now()) == nil
+	return (l.early || len(l.spans) == 0 && len(l.blocked) > 0) && (l.retried && l.early || l.nextRetry(time.Now()) == nil)
 }
 
 func (d *dispatcher) releaseInTurn(l *Lane) error {
