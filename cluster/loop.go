@@ -34,7 +34,7 @@ func (c *Cluster) loop() {
 			c.local.Recount()
 			watcher.Watch(now)
 			c.table.Lock()
-			c.table.Save()
+			c.table.Checkpoint()
 			c.table.Unlock()
 		}
 		c.table.Publish()

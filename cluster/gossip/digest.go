@@ -71,9 +71,9 @@ func (t *Table) digest(now time.Time, p *peer, d *Digest) error {
 	}
 	if m != nil {
 		m.lastSeen = now
-		m.marks = make(map[Log]Seq, len(theirs))
+		m.marks, m.stored = make(map[Log]Seq, len(theirs)), make(map[Log]Seq, len(theirs))
 		for l, x := range theirs {
-			m.marks[l] = x.Have
+			m.marks[l], m.stored[l] = x.Have, x.Have-x.Unstored
 		}
 	}
 	p.overruled, p.accepted = d.Overruled, d.Accepted
@@ -159,6 +159,10 @@ func (t *Table) compare(now time.Time, p *peer, x LogMark) {
 	}
 	s := t.log(l)
 	t.follow(now, p, l, s, x.Forgot)
+	if s.Forgot < x.Forgot && x.Forgot <= s.Have && s.reset == nil { // this replica has never had these deletions
+		s.Forgot = x.Forgot
+		t.st.Mark(l, s.Marks)
+	}
 	if l.Node == p.node {
 		// The peer streams this log. If the replica has not advanced between two of its digests, the streamed records
 		// were not applied here.

@@ -21,7 +21,7 @@
 //
 // Keys of a [Kind] that is Shared may have records in several logs. The greatest [Stamp] wins
 // everywhere, and the writer of a superseded record withdraws it. A deletion is a record like any
-// other. It is forgotten once every member is known to hold it and no log has an older record of its
+// other. It is forgotten once every member is known to have stored it and no log has an older record of its
 // key. A member that was offline for longer than ForgetAfter does not delay this. On its return it is
 // sent the clock up to which deletions were forgotten, and withdraws its older records that the peer
 // no longer has. Writes of retained messages that the peer never received stay.

@@ -399,25 +399,103 @@ func TestLostTail_Relayed(t *testing.T) {
 func TestLostTail_RelayedDeletion(t *testing.T) {
 	w := newWorld(1, 3)
 	a, b, c := w.each()[0], w.each()[1], w.each()[2]
-	stamp := func(h *host) Stamp { return Stamp{Clock: h.t.Clock(w.now), Node: h.id} }
-	a.t.Put(true, kindKept, "k", stamp(a), []byte("old"))
+	w.write(a, "old")
 	w.settle(t)
-	stored := clone(a.disk)
-	b.t.Put(true, kindKept, "k", stamp(b), []byte("acknowledged"))
+	w.stalled = []Node{a.id}
+	w.write(b, "acknowledged")
 	w.connectOnly(t, a, b)
-	a.t.Delete(true, kindKept, "k", stamp(a))
+	w.write(a, "")
 	w.connectOnly(t, a, b)
-	w.stop(a, false)
-	a.disk = stored
-	w.start(a)
+	w.restartStalled()
 	w.connectOnly(t, a, c)
 	w.connectOnly(t, b, c)
+	w.expect(t, "")
+}
+
+// TestLostTail_NotForgotten: all nodes have a deletion, but two have not stored it. It lasts until they have it again.
+func TestLostTail_NotForgotten(t *testing.T) {
+	w := newWorld(1, 3)
+	a, b, c := w.each()[0], w.each()[1], w.each()[2]
+	w.write(a, "old")
+	w.settle(t)
+	w.stalled = []Node{a.id, c.id}
+	w.write(b, "acknowledged")
+	w.pass(t, time.Second)
+	w.write(a, "")
+	w.pass(t, 10*time.Second)
+	w.restartStalled()
+	w.connectOnly(t, a, c)
+	w.connectOnly(t, b, c)
+	w.expect(t, "")
+}
+
+// TestLostTail_FreshReplica: the disk of a node is rolled back to before a forgotten deletion, and it first meets a node that has joined since.
+func TestLostTail_FreshReplica(t *testing.T) {
+	w := newWorld(1, 2)
+	a, b := w.each()[0], w.each()[1]
+	w.write(a, "old")
+	w.settle(t)
+	stored := clone(a.disk)
+	w.write(a, "")
+	w.settle(t)
+	w.stop(a, false)
+	a.disk = stored
+	fresh := w.join()
+	w.pass(t, 3*time.Second)
+	w.start(a)
+	w.connectOnly(t, a, fresh)
+	w.connectOnly(t, b, fresh)
+	w.expect(t, "")
+}
+
+// TestLostTail_WithdrawalWithoutCause: a node has withdrawn its value for one that is lost with a crash of both, and a third node has only
+// the withdrawal.
+func TestLostTail_WithdrawalWithoutCause(t *testing.T) {
+	w := newWorld(1, 3)
+	a, b, c := w.each()[0], w.each()[1], w.each()[2]
+	w.write(b, "acknowledged")
+	w.settle(t)
+	w.stalled = []Node{a.id, b.id}
+	w.tamper = func(_, to Node, m Message) Message {
+		if r, ok := m.(*Records); ok && to == c.id && r.Log.Node == a.id {
+			return nil
+		}
+		return m
+	}
+	w.write(a, "not stored")
+	w.pass(t, time.Second)
+	w.restartStalled()
+	w.tamper = nil
+	w.expect(t, "acknowledged")
+}
+
+// write gives the inherited key k a value, or with "" deletes it.
+func (w *world) write(h *host, value string) {
+	if stamp := (Stamp{Clock: h.t.Clock(w.now), Node: h.id}); value == "" {
+		h.t.Delete(true, kindKept, "k", stamp)
+	} else {
+		h.t.Put(true, kindKept, "k", stamp, []byte(value))
+	}
+}
+
+// expect checks the value of k once the world is at rest.
+func (w *world) expect(t *testing.T, value string) {
+	t.Helper()
 	w.settle(t)
 	for _, h := range w.each() {
-		if e := h.t.Get(kindKept, "k"); e.Present {
-			t.Errorf("node %d has %q", h.id, e.Value)
+		if got := h.t.Get(kindKept, "k").Value; string(got) != value {
+			t.Errorf("node %d has %q, want %q", h.id, got, value)
 		}
 	}
+}
+
+// restartStalled cuts the power of the stalled nodes, and starts them again.
+func (w *world) restartStalled() {
+	for _, n := range w.stalled {
+		w.stop(w.nodes[n], true)
+		w.start(w.nodes[n])
+	}
+	w.stalled = nil
 }
 
 // connectOnly cuts all other links for three seconds, and leaves them cut.

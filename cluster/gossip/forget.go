@@ -52,15 +52,15 @@ func (t *Table) lastIncarnation(l Log) uint32 {
 const forgetPerTick = 1 << 15
 
 // forget removes the deletions and withdrawals of a log that every member is
-// known to hold. The table must be complete.
+// known to have stored. The table must be complete.
 func (t *Table) forget(now time.Time, l Log, s *logState) {
 	if len(s.tombs) == 0 {
 		return
 	}
-	passed := s.Have
+	passed := s.storedHave(l)
 	for n, m := range t.members {
-		if n != l.Node && !t.exempt(now, n, m) {
-			passed = min(passed, m.marks[l])
+		if !t.exempt(now, n, m) {
+			passed = min(passed, m.stored[l])
 		}
 		if passed < s.tombs[0].seq {
 			return
@@ -213,20 +213,6 @@ func (t *Table) dropFormer(p *peer) {
 		for _, r := range gone {
 			t.change(l, r.Kind, r.Key, func() { t.drop(l, s, r) })
 		}
-	}
-}
-
-// Accepting returns a function once after this node has caught up with deletions that were forgotten without it, and otherwise nil. The caller
-// calls it when the changes so far are stored. Until then the peers keep overruling this node, since a crash would undo them.
-func (t *Table) Accepting() (stored func()) {
-	c := t.log(Log{t.c.Self, true}).Overruled
-	if c <= t.accepting {
-		return nil
-	}
-	t.accepting = c
-	return func() {
-		t.accepted = max(t.accepted, c)
-		t.Refresh()
 	}
 }
 

@@ -36,10 +36,7 @@ func (t *Table) adoptGap(l Log, s *logState, gap []byte, following []Record) {
 	}
 	after, before := Seq(binary.BigEndian.Uint64(gap)), Seq(binary.BigEndian.Uint64(gap[8:]))
 	own := Log{t.c.Self, true}
-	overruled := t.peek(own).Overruled // older values may have been deleted during a long absence of this node
-	for _, p := range t.peers {
-		overruled = max(overruled, p.overruled)
-	}
+	overruled := t.overruled()
 	var lost []Record
 	t.st.After(l, after, func(r Record) bool {
 		if r.Seq < before && r.Op != Withdraw && t.inherits(&r) && r.Stamp.Clock > overruled {
@@ -65,4 +62,13 @@ func (t *Table) adoptGap(l Log, s *logState, gap []byte, following []Record) {
 			}
 		})
 	}
+}
+
+// overruled returns the clock up to which values may have been deleted during a long absence of this node.
+func (t *Table) overruled() Clock {
+	c := t.peek(Log{t.c.Self, true}).Overruled
+	for _, p := range t.peers {
+		c = max(c, p.overruled)
+	}
+	return c
 }

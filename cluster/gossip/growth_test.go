@@ -79,6 +79,9 @@ func TestGrowth_ForgettingIsPaced(t *testing.T) {
 			keys++
 			table.Delete(true, 1, strconv.Itoa(keys), Stamp{})
 		}
+		if stored := table.Storing(); stored != nil {
+			stored()
+		}
 		now = table.Tick(now)
 		if _, tombs := count(table); tombs != want {
 			t.Fatalf("%d tombstones, want %d", tombs, want)

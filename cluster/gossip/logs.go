@@ -17,6 +17,7 @@ type logState struct {
 	reset  *reset  // set while the log is sent from its beginning
 	orphan *orphan // set if the writer has left
 	newest Seq     // of the records that were stored; above Have while a reset is incomplete
+	stored Seq     // Have in stable storage, see Table.Storing
 	// dropped is set by dropFormer. The log is then not merged with replicas that may still have those values.
 	dropped bool
 	// lastTombs is the length of tombs after the last Tick.
@@ -62,7 +63,38 @@ func (t *Table) load(l Log, m Marks) {
 		}
 		return true
 	})
-	s.lastTombs = len(s.tombs)
+	s.lastTombs, s.stored = len(s.tombs), s.Have
+}
+
+// storedHave returns the part of Have that a crash cannot undo. A log of an incarnation is not stored, so all of it counts.
+func (s *logState) storedHave(l Log) Seq {
+	if !l.Durable {
+		return s.Have
+	}
+	return min(s.stored, s.Have)
+}
+
+// Storing returns nil if the present state is known to be in stable storage. Otherwise the caller calls stored once it is. Until then
+// no node forgets its deletions, and the peers keep overruling this node, since a crash would undo what it has learned.
+func (t *Table) Storing() (stored func()) {
+	overruled, have := t.log(Log{t.c.Self, true}).Overruled, map[*logState]Seq{}
+	for l, s := range t.logs {
+		if s.storedHave(l) < s.Have {
+			have[s] = s.Have
+		}
+	}
+	if len(have) == 0 && overruled == t.accepted {
+		return nil
+	}
+	return func() {
+		for s, upTo := range have {
+			s.stored = upTo
+		}
+		if overruled > t.accepted {
+			t.accepted = overruled
+			t.Refresh()
+		}
+	}
 }
 
 func (t *Table) log(l Log) *logState {
@@ -101,16 +133,20 @@ func (t *Table) DeleteSuperseded(k Kind, key string, stamp Stamp) {
 }
 
 // Recover writes a Lost record of a shared key again, with its original stamp. If that record is a withdrawal or has
-// been superseded, Recover withdraws what an earlier incarnation has left of the key.
+// been superseded, Recover withdraws what an earlier incarnation has left of the key. But a value that still wins stays: what it was
+// withdrawn for may be lost too.
 func (t *Table) Recover(lost *Change) {
 	r := Record{Kind: lost.Kind, Op: Delete, Key: lost.Key, Stamp: lost.Now.Stamp}
 	if lost.Now.Present {
 		r.Op, r.Value = Put, lost.Now.Value
 	}
 	l := Log{t.c.Self, true}
-	if old, had := t.st.Get(l, r.Kind, r.Key); had && old.Seq.Incarnation() == t.c.Incarnation &&
-		old.Stamp.Compare(r.Stamp) >= 0 {
+	old, had := t.st.Get(l, r.Kind, r.Key)
+	if had && old.Seq.Incarnation() == t.c.Incarnation && old.Stamp.Compare(r.Stamp) >= 0 {
 		return
+	}
+	if r.Stamp == (Stamp{}) && had && old.Op == Put && old.Stamp.Clock > t.overruled() {
+		r = old
 	}
 	if r.Stamp == (Stamp{}) || !t.write(true, r) {
 		t.change(l, r.Kind, r.Key, func() { t.add(l, Record{Kind: r.Kind, Op: Withdraw, Key: r.Key}) })
@@ -362,8 +398,9 @@ func (t *Table) marks() (out []LogMark, hash uint64) {
 		if s.Have == 0 {
 			continue
 		}
-		out = append(out, LogMark{Log: l, Have: s.Have, Forgot: s.Forgot, Sum: s.sum})
-		for _, v := range []uint64{uint64(l.Node), uint64(s.Have), uint64(s.Forgot), s.sum} {
+		x := LogMark{Log: l, Have: s.Have, Forgot: s.Forgot, Sum: s.sum, Unstored: s.Have - s.storedHave(l)}
+		out = append(out, x)
+		for _, v := range []uint64{uint64(l.Node), uint64(x.Have), uint64(x.Forgot), x.Sum, uint64(x.Unstored)} {
 			hash = mix(hash ^ v)
 		}
 	}

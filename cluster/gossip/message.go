@@ -20,6 +20,8 @@ type LogMark struct {
 	Have   Seq
 	Forgot Seq    // every deletion up to here is forgotten
 	Sum    uint64 // over all puts; order does not matter
+	// Unstored is by how much a crash of the sender could lower Have.
+	Unstored Seq
 }
 
 // Digest describes the logs of the sender. A full digest lists every log, a short one carries only the

@@ -12,8 +12,8 @@ import (
 // world is a simulated cluster: nodes, disks, links and clocks, all driven by
 // one seed.
 type world struct {
-	keepsOrphans Node // it does not call Inherit
-	stalled      Node // its disk syncs nothing
+	keepsOrphans Node   // it does not call Inherit
+	stalled      []Node // their disks sync nothing
 
 	rand    *rand.Rand
 	now     time.Time
@@ -162,6 +162,8 @@ func (w *world) changes(h *host) {
 			switch {
 			case x.Kind&Shared == 0:
 				h.t.Delete(true, x.Kind, x.Key, Stamp{})
+			case x.Kind == kindKept:
+				h.t.Recover(&x)
 			case x.Now.Present:
 				h.t.Put(true, x.Kind, x.Key, x.Now.Stamp, x.Now.Value)
 			default:
@@ -259,9 +261,9 @@ func (w *world) step(t *testing.T) {
 			}
 		}
 		w.changes(h)
-		if w.rand.IntN(40) == 0 && h.id != w.stalled {
+		if w.rand.IntN(40) == 0 && !slices.Contains(w.stalled, h.id) {
 			h.synced = clone(h.disk)
-			if stored := h.t.Accepting(); stored != nil {
+			if stored := h.t.Storing(); stored != nil {
 				stored()
 			}
 		}

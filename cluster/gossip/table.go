@@ -69,7 +69,7 @@ type Table struct {
 	written bool              // an own log has grown
 	touched map[Node]struct{} // peers that may have become pending for another reason
 
-	accepting, accepted Clock // Marks.Overruled of the own log as of the last Accepting, and in stable storage
+	accepted Clock // Marks.Overruled of the own log in stable storage
 
 	ownEnd  Seq // up to where the durable log of earlier incarnations is on disk
 	members map[Node]*member
@@ -81,7 +81,8 @@ type Table struct {
 type member struct {
 	lastSeen  time.Time // when it last sent a digest or joined
 	marks     map[Log]Seq
-	overruled bool // it has accepted an overruling of this incarnation
+	stored    map[Log]Seq // marks without LogMark.Unstored
+	overruled bool        // it has accepted an overruling of this incarnation
 }
 
 // New returns a table over the content of a storage. It clears this node's log of its last incarnation. The logs of
@@ -115,7 +116,7 @@ func New(now time.Time, c Config, st Storage) *Table {
 		l := Log{c.Self, durable}
 		s := t.log(l)
 		if durable {
-			t.ownEnd, t.accepting, t.accepted = s.Have, s.Overruled, s.Overruled
+			t.ownEnd, t.accepted = s.Have, s.Overruled
 		}
 		s.Have = max(s.Have, membership.FirstSeq(c.Incarnation))
 		st.Mark(l, s.Marks)

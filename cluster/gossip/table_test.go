@@ -257,7 +257,7 @@ func (x inheritance) deleteHalf(t *testing.T) {
 // expectFrom checks that the keys from a number on remain once all nodes have inherited.
 func (x inheritance) expectFrom(t *testing.T, first int) {
 	t.Helper()
-	x.keepsOrphans, x.stalled = 0, 0
+	x.keepsOrphans, x.stalled = 0, nil
 	x.settle(t)
 	for _, h := range x.each() {
 		for i := range 20 {
@@ -300,7 +300,7 @@ func TestInherit_CrashWhileOverruled(t *testing.T) {
 	x.stop(x.leaver, false)
 	x.remove()
 	x.deleteHalf(t)
-	x.keepsOrphans, x.stalled = x.b.id, x.b.id
+	x.keepsOrphans, x.stalled = x.b.id, []Node{x.b.id}
 	x.start(x.b)
 	x.pass(t, 5*time.Second)
 	x.stop(x.b, true)

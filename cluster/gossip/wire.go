@@ -12,7 +12,7 @@ import (
 //
 //	Records  log, flags (1 reset, 2 merge, 4 more), prev, last - prev, count, records
 //	Digest   flags (1 full, 2 reply), hash (8 bytes), clock (8 bytes);
-//	         full: count, (log, have, forgot, sum (8 bytes)) ..., overruled, accepted, floor
+//	         full: count, (log, have, forgot, unstored, sum (8 bytes)) ..., overruled, accepted, floor
 //	Want     log, flags (1 merge), after
 //	log      node (8 bytes), 1 byte: 1 = durable
 //	record   seq - the one before, kind, op and form (1 byte), bytes shared with the key before, rest of the key;
@@ -59,7 +59,7 @@ func (m *Digest) append(dst []byte) []byte {
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(m.Marks)))
 	for _, x := range m.Marks {
-		dst = wire.AppendUvarints(x.Log.append(dst), uint64(x.Have), uint64(x.Forgot))
+		dst = wire.AppendUvarints(x.Log.append(dst), uint64(x.Have), uint64(x.Forgot), uint64(x.Unstored))
 		dst = binary.BigEndian.AppendUint64(dst, x.Sum)
 	}
 	return wire.AppendUvarints(dst, uint64(m.Overruled), uint64(m.Accepted), m.Floor)
@@ -154,7 +154,11 @@ func (r *reader) digest() *Digest {
 		return d
 	}
 	d.Marks = wire.List(&r.Reader, func() LogMark {
-		return LogMark{Log: r.log(), Have: Seq(r.Uvarint()), Forgot: Seq(r.Uvarint()), Sum: r.Uint64()}
+		x := LogMark{Log: r.log(), Have: Seq(r.Uvarint()), Forgot: Seq(r.Uvarint()), Unstored: Seq(r.Uvarint()), Sum: r.Uint64()}
+		if x.Unstored > x.Have {
+			r.Fail()
+		}
+		return x
 	})
 	d.Overruled, d.Accepted, d.Floor = Clock(r.Uvarint()), Clock(r.Uvarint()), r.Uvarint()
 	return d

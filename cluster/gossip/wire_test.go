@@ -14,7 +14,7 @@ func samples(r *rand.Rand) (out []Message) {
 	l := Log{Node: Node(r.Uint64() | 1), Durable: r.IntN(2) == 0}
 	d := &Digest{Hash: r.Uint64(), Clock: 7, Full: true, Reply: r.IntN(2) == 0, Overruled: Clock(r.Uint64()), Accepted: 1, Floor: r.Uint64()}
 	for range r.IntN(4) {
-		d.Marks = append(d.Marks, LogMark{Log: l, Have: Seq(r.Uint64()), Forgot: Seq(r.Uint32()), Sum: r.Uint64()})
+		d.Marks = append(d.Marks, LogMark{Log: l, Have: Seq(r.Uint64() | 1<<32), Forgot: Seq(r.Uint32()), Unstored: Seq(r.Uint32()), Sum: r.Uint64()})
 	}
 	m := &Records{Log: l, Prev: Seq(r.Uint32()), More: r.IntN(2) == 0, Merge: r.IntN(2) == 0, Reset: r.IntN(2) == 0}
 	m.Last = m.Prev

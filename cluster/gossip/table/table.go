@@ -121,6 +121,22 @@ func (t *Table) Save() {
 	t.commit()
 }
 
+// Checkpoint is Save, and tells gossip when the records are in stable storage. It is called once a second.
+func (t *Table) Checkpoint() {
+	if stored := t.Storing(); stored != nil {
+		t.AfterCommit(func(err error) {
+			if err == nil {
+				t.node.Go(func() {
+					t.Lock()
+					defer t.Unlock()
+					stored()
+				})
+			}
+		})
+	}
+	t.Save()
+}
+
 // Sync returns when the present records are in stable storage, or ctx ends. It always commits, so success also shows that this
 // incarnation had no successor at the time of the call. It takes the lock.
 func (t *Table) Sync(ctx context.Context) error {
@@ -212,9 +228,6 @@ func (t *Table) Apply() {
 	for _, f := range t.watchers {
 		f(changes)
 	}
-	if accept := t.Accepting(); accept != nil {
-		t.afterStored(accept)
-	}
 	t.commit()
 	t.awaited = slices.DeleteFunc(t.awaited, (*awaited).end)
 }
@@ -265,20 +278,6 @@ func (t *Table) Store(op store.Op) { t.disk.b.Add(op) }
 // AfterCommit calls done with the result of the commit that has the present records, once that is in stable storage.
 // done must not block.
 func (t *Table) AfterCommit(done func(error)) { t.waiting = append(t.waiting, done) }
-
-// afterStored calls f with the lock held once the present records are in stable storage.
-func (t *Table) afterStored(f func()) {
-	t.AfterCommit(func(err error) {
-		if err == nil {
-			t.node.Go(func() {
-				t.Lock()
-				defer t.Unlock()
-				f()
-				t.node.Wake()
-			})
-		}
-	})
-}
 
 var errNotStarted = errors.New("cluster: this node stopped before it joined the cluster")
 
