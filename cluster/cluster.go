@@ -75,7 +75,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	p.Router, p.Registry, p.Services, p.Store, p.Metrics, p.Alarms = b.Router, b.Registry, b.Control(), b.Store, b.Metrics, b.Alarms
 	p.PublishWill, p.Reserved, p.Limits = b.Server.PublishWill, b.Server.IsReserved, b.OfflineLimits
 	p.Dropped = func(m *mqtt.Message, r mqtt.DropReason) { b.Registry.OnDrop(mqtt.SessionKey{}, m, r) }
-	p.WaitingWill, p.Pace = b.Server.WaitingWill, b.Server.Pace
+	p.WaitingWill, p.ExpectWill, p.Pace = b.Server.WaitingWill, b.Server.ExpectWill, b.Server.Pace
 	p.InTenantTurn, p.MemoryPool = b.Server.InTenantTurn, b.Node.MemoryPool
 	p.Spans, p.Admission = b.Server.Spans, b.Server.Admission
 	if p.Replication.Failover > 0 {
@@ -106,7 +106,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	if c.retained, err = routes.NewRetained(n, c.table, c.members); err != nil {
 		return nil, err
 	}
-	c.wills = wills.New(n, c.table, c.members, c.lease, c.retained)
+	c.wills = wills.New(n, c.table, c.members, c.calls, c.lease, c.retained)
 	transfers := transfer.New(n, c.calls, c.members.Linked)
 	if c.migrator, err = migrator.New(n, c.table, c.members, c.calls, transfers); err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	}
 	c.commands = commands.New(parts, c.sessions, c.spools)
 	links.Addressed, links.Hold, links.Unpublished = c.migrator.Addressed, c.migrator.Hold, c.retained.Unpublished
-	c.wills.TakenOver, c.migrator.FlushWills = c.sessions.TakenOver, c.wills.Flush
+	c.wills.TakenOver, c.migrator.FlushWills, c.migrator.DiscardWill = c.sessions.TakenOver, c.wills.Flush, c.wills.Discard
 	c.migrator.RoutesStale, c.migrator.Opened = c.remote.Stale, c.sessions.Opened()
 	c.recovery.Opened, c.spools.Replicated = c.sessions.Opened(), c.lease.Replicated()
 	c.lease.Uninformed = func() bool { return c.recovery.Learner() && c.sessions.Joining() }
@@ -211,6 +211,7 @@ func (c *Cluster) Run() (opened <-chan struct{}) {
 		c.node.Log.Error("cluster: cannot read the session migrations that were pending when this node stopped", "err", err)
 	}
 	c.retained.Reconcile()
+	c.wills.Start()
 	c.table.Publish()
 	c.spools.Start()
 	c.node.Start(time.Now())
@@ -238,6 +239,7 @@ func (c *Cluster) Accept(nc net.Conn) {
 func (c *Cluster) Stopping() {
 	c.migrator.Stopping()
 	c.lease.Stopping()
+	c.wills.Stopping()
 }
 
 // DismissClients disconnects all clients and refuses further ones, for a node that is no longer a member.

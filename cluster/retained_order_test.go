@@ -124,8 +124,12 @@ func TestLater_Will(t *testing.T) {
 			}
 			scenario.Sleep(5 * time.Second)
 			scenario.HealAndExpectRetained(t, x, "will=online")
-			if got := scenario.ReceiveAll(t, watcher); len(got) != 1 && !(q.isolated && q.closes) {
-				t.Errorf("the subscriber got %q", got)
+			want := []string{"offline", "online"}
+			if q.isolated { // without replicas there is no failover to wait for
+				want = want[1:]
+			}
+			if got := scenario.ReceiveAll(t, watcher); !slices.Equal(got, want) && !(q.isolated && q.closes) {
+				t.Errorf("the subscriber got %q, want %q", got, want)
 			}
 		})
 	}

@@ -75,8 +75,9 @@ type pendingWork struct {
 	unwritten  []unwritten        // oldest first
 	parked     parkedInput
 	input      inputCharge
-	routes     routeState
-	needRoutes func() // see registry.Connection; nil with routesReady
+	routes     holdState
+	will       holdState
+	needRoutes func() // see registry.Connection; nil with holdNone
 	// reservation is that of the next packet of the input; nil = none.
 	reservation *reservation
 	charged     int64      // bytes in Server.queues
@@ -91,7 +92,8 @@ func (w *pendingWork) empty() bool {
 
 // hasInput reports whether input is paused, holds memory, or is waited for.
 func (w *pendingWork) hasInput() bool {
-	return !w.throttled.IsZero() || w.routes != routesReady || w.parked.bytes != 0 || w.input.account != nil || w.reservation != nil || w.idle != nil
+	return !w.throttled.IsZero() || w.routes != holdNone || w.will != holdNone || w.parked.bytes != 0 || w.input.account != nil ||
+		w.reservation != nil || w.idle != nil
 }
 
 // hasOutput reports whether deliveries are still to be fetched, stored or written.

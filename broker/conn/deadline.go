@@ -91,11 +91,11 @@ func (c *Conn) rearm() {
 	}
 }
 
-// inputPaused reports whether input must wait: for a worker, CONNACK, a throttle, commits, the gate, memory, routes, or a
+// inputPaused reports whether input must wait: for a worker, CONNACK, a throttle, commits, the gate, memory, a hold, or a
 // client that reads too slowly. The end of each of these calls Wake. Called with the lock held.
 func (c *Conn) inputPaused() bool {
 	return c.busy > 0 || c.throttled() || c.uncommitted.tooMuch() || c.paused.has(forGate) && !c.srv.Gate.Opened() || c.outputBacklogged() ||
-		c.commitsBacklogged() || c.awaitsReservation() || c.pending != nil && c.pending.routes == routesAwaited
+		c.commitsBacklogged() || c.awaitsReservation() || c.held()
 }
 
 // commitsBacklogged reports whether input waits for commits. Called with the lock held.

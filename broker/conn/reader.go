@@ -112,7 +112,7 @@ func (in *reader) take(now time.Time, p []byte, last *inbound) (n int, stopped b
 	defer in.conn.unlock(cl)
 	for n < len(p) && !in.conn.ended && last.event.Kind == session.None {
 		if in.conn.inputPaused() || in.awaitsGate(p[n]) || in.batchFull() || in.conn.awaitsTenant(now, p[n:]) ||
-			in.conn.awaitsRoutes(p[n]) {
+			in.conn.reachesHold(p[n]) {
 			return n, true
 		}
 		typ := packet.Type(p[n] >> 4)

@@ -224,10 +224,7 @@ func (s *Server) permits(t packet.Type) error {
 // PublishWill routes a will, unless its client may no longer publish it. It adds to b what must
 // be stored. The caller calls flush once b is submitted.
 func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *store.Batch) (flush func()) {
-	m := *w.Message
-	if w.Expiry > 0 {
-		m.Expires = now.Add(w.Expiry)
-	}
+	m := willMessage(now, w)
 	key, opened, tenant := m.Publisher, s.Gate.Opened(), s.Tenants.Of(m.Mountpoint) != nil
 	if info != nil {
 		key = info.Key
@@ -236,16 +233,16 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 	var publish func(committed func(error))
 	if s.Store.Refuses(!b.Admitted) != nil { // b is not to be refused because of the will
 		if !tenant {
-			return func() { s.Inject(now, info, &m, w) }
+			return func() { s.Inject(now, info, m, w) }
 		}
 		publish = func(committed func(error)) {
-			s.inject(time.Now(), info, &m, w, &store.Batch{})
+			s.inject(time.Now(), info, m, w, &store.Batch{})
 			committed(nil)
 		}
 	} else {
 		b.Admitted = true // a refusal would delete the will without its deliveries
 		if opened {
-			s.unlessWillWaits(key, &m, func() { _, flush = s.route(now, info, &m, w, b) })
+			s.unlessWillWaits(key, m, func() { _, flush = s.route(now, info, m, w, b) })
 			if flush != nil {
 				return flush
 			}
@@ -255,19 +252,15 @@ func (s *Server) PublishWill(now time.Time, info *hook.Client, w *mqtt.Will, b *
 		recordBytes := b.Size() - before
 		publish = func(committed func(error)) {
 			s.Registry.WillReserve.Refund(key.Mountpoint, recordBytes) // or waiting wills would leave no room for their deliveries
-			b := store.Batch{Admitted: s.Registry.Coordinator != nil || s.Store.Refuses(true) == nil}
-			charge := s.Registry.WillReserve.Admit(key.Mountpoint, &b)
+			var b store.Batch
 			b.DropRecord(record)
 			b.Then(committed)
-			_, flush := s.route(time.Now(), info, &m, w, &b)
-			charge()
-			b.Submit(s.Store, s.committed)
-			flush()
+			s.commitWill(info, m, w, &b)
 		}
 	}
 	start := func() { publish(func(error) {}) }
 	if opened || tenant { // the gate does not wait for a tenant's wills
-		start = s.queueWill(key, info, &m, publish)
+		start = s.queueWill(key, info, m.Size(), publish)
 	}
 	return func() {
 		if !s.Gate.before(start) {

@@ -217,7 +217,7 @@ func hasSubscription(st *session.State, t hook.Topic) bool {
 
 // busy reports whether the subscriptions cannot change at present. online may be nil. Called with the lock held.
 func (x *serverSubscribe) busy(online *Conn) bool {
-	if !x.srv.Gate.Opened() || online != nil && online.pending != nil && (online.pending.routes != routesReady || online.pending.changes != nil) {
+	if !x.srv.Gate.Opened() || online != nil && online.pending != nil && (online.pending.routes != holdNone || online.pending.changes != nil) {
 		return true
 	}
 	return x.connecting == nil && x.client.Migrating()

@@ -7,6 +7,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/routing/router"
+	"github.com/lunemq/lunemq/broker/store"
 )
 
 // Numbers of receivers from which a tenant's will waits.
@@ -44,10 +45,10 @@ const (
 	goroutineBytes   = 4 << 10
 )
 
-// queueWill makes such a will the WaitingWill of its client. After start, it calls publish in the tenant's turn, unless the registry is
-// abandoned first: the will is then left to the next broker on the store. info may be nil.
-func (s *Server) queueWill(key mqtt.SessionKey, info *hook.Client, m *mqtt.Message, publish func(committed func(error))) (start func()) {
-	a, size, done := s.Tenants.Of(m.Mountpoint), int64(m.Size()+waitingWillBytes), make(chan struct{})
+// queueWill makes such a will, of some size, the WaitingWill of its client. After start, it calls publish in the tenant's turn, unless the
+// registry is abandoned first: the will is then left to the next broker on the store. info may be nil.
+func (s *Server) queueWill(key mqtt.SessionKey, info *hook.Client, willBytes int, publish func(committed func(error))) (start func()) {
+	a, size, done := s.Tenants.Of(key.Mountpoint), int64(willBytes+waitingWillBytes), make(chan struct{})
 	if info != nil {
 		size += int64(info.Grants().Bytes() + info.CertBytes())
 	}
@@ -88,13 +89,49 @@ func (s *Server) queueWill(key mqtt.SessionKey, info *hook.Client, m *mqtt.Messa
 	}
 }
 
-// WaitingWill returns nil unless a will of a client waits for its tenant's turn. The channel is closed when the commit that
-// publishes it has ended. It does not block.
-func (s *Server) WaitingWill(key mqtt.SessionKey) <-chan struct{} {
-	if key.Mountpoint != "" {
-		if done, waits := s.waitingWills.Load(key); waits {
-			return done.(chan struct{})
+// commitWill routes a will that has waited, and commits b with it. m is its message.
+func (s *Server) commitWill(info *hook.Client, m *mqtt.Message, w *mqtt.Will, b *store.Batch) {
+	b.Admitted = s.Registry.Coordinator != nil || s.Store.Refuses(true) == nil
+	charge := s.Registry.WillReserve.Admit(m.Mountpoint, b)
+	_, flush := s.route(time.Now(), info, m, w, b)
+	charge()
+	b.Submit(s.Store, s.committed)
+	flush()
+}
+
+// willMessage returns a copy of the message of a will, whose expiry interval begins now.
+func willMessage(now time.Time, w *mqtt.Will) *mqtt.Message {
+	m := *w.Message
+	if w.Expiry > 0 {
+		m.Expires = now.Add(w.Expiry)
+	}
+	return &m
+}
+
+// ExpectWill makes a will that another node has the WaitingWill of its client. The caller must call end once, before the server
+// stops: with the will if this node is to publish it, otherwise with nil. Neither function blocks.
+func (s *Server) ExpectWill(key mqtt.SessionKey) (end func(*mqtt.Will)) {
+	var will *mqtt.Will
+	start := s.queueWill(key, nil, 0, func(committed func(error)) {
+		if will == nil {
+			committed(nil)
+			return
 		}
+		var b store.Batch
+		b.Then(committed)
+		s.commitWill(nil, willMessage(time.Now(), will), will, &b)
+	})
+	return func(w *mqtt.Will) {
+		will = w
+		start()
+	}
+}
+
+// WaitingWill returns nil unless a will of a client waits, for its tenant's turn or for another node. The channel is closed when the
+// commit that publishes it has ended. It does not block.
+func (s *Server) WaitingWill(key mqtt.SessionKey) <-chan struct{} {
+	if done, waits := s.waitingWills.Load(key); waits {
+		return done.(chan struct{})
 	}
 	return nil
 }
@@ -102,16 +139,23 @@ func (s *Server) WaitingWill(key mqtt.SessionKey) <-chan struct{} {
 // willPoll is the time between two checks whether a connection that waits for a will has ended.
 const willPoll = 100 * time.Millisecond
 
-// resumeAfterWill calls resumeInput when the wills of the client's earlier connections no longer wait, so that its messages
-// follow them.
+// resumeAfterWill is resumeInput, but PUBLISH packets wait for the WaitingWill of the client, so that they follow the wills of its
+// earlier connections.
 func (c *Conn) resumeAfterWill() {
+	defer c.resumeInput()
 	done := c.srv.WaitingWill(c.info.Key)
 	if done == nil {
-		c.resumeInput()
 		return
 	}
+	set := func(state holdState) {
+		defer c.unlock(c.lock())
+		c.ensurePending().will = state
+		c.releasePending()
+	}
+	set(holdPending)
 	c.spawn(func() {
-		defer c.resumeInput()
+		defer c.ec.Wake()
+		defer set(holdNone)
 		for ended := false; !ended; { // the ledger no longer counts a connection that has ended
 			select {
 			case <-done:

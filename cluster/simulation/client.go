@@ -84,7 +84,8 @@ func (c *client) connect(p packet.Connect, wait time.Duration) (present bool, er
 	}
 	c.add(history.Event{Kind: history.Asked})
 	if w := p.Will; w != nil {
-		c.add(history.Event{Kind: history.Willed, Message: messageNumber(w.Payload, nil), Topic: w.Topic, QoS: w.QoS, Delay: w.Delay > 0})
+		c.add(history.Event{Kind: history.Willed, Message: messageNumber(w.Payload, nil), Topic: w.Topic, QoS: w.QoS, Delay: w.Delay > 0,
+			Clean: c.expiry == 0})
 	}
 	_ = nc.SetReadDeadline(time.Now().Add(wait))
 	ack, err := c.conn.Connect(&p)

@@ -33,6 +33,46 @@ func (w *world) wills() {
 		}
 	})
 	w.spawn("will", 1, (*client).leaveWill)
+	for i := range 6 {
+		c := w.newClient(fmt.Sprint("restarting", i))
+		c.expiry = pick[uint32](c.rand, 0, neverExpires)
+		w.setup.Add(1)
+		w.clients.Go(c.restartWithWill)
+	}
+}
+
+// restartWithWill stays connected with a will. Soon after a fault has begun it makes a clean start, and publishes a message.
+func (c *client) restartWithWill() {
+	w := c.w
+	connect := func() {
+		for {
+			will := &packet.Will{Topic: "t/will", QoS: mqtt.ExactlyOnce, Payload: w.newMessage()}
+			if _, err := c.connect(packet.Connect{CleanStart: true, Will: will}, patience); err == nil {
+				return
+			}
+			time.Sleep(time.Second)
+		}
+	}
+	connect()
+	w.setup.Done()
+	for !w.over.Load() {
+		if c.receive(w.burst(c.rand, 1), ignore) && !w.surge() {
+			continue
+		}
+		time.Sleep(upTo(c.rand, pick(c.rand, burstLength, time.Second, 8*time.Second)))
+		old := c.conn
+		if c.rand.IntN(2) == 0 {
+			c.drop()
+		}
+		connect()
+		_ = old.Close()
+		p := &publisher{client: c, routes: []route{to("t/will")}}
+		p.send()
+		for open := true; open && len(p.open) > 0; {
+			open = p.receive(time.Now().Add(burstLength), p.handle)
+		}
+	}
+	c.drop()
 }
 
 // leaveWill connects with a will, and ends that connection in one of the possible ways.

@@ -80,6 +80,9 @@ func run(p Plan, bug planted) *world {
 	}
 	w := &world{plan: p, planted: bug, subacks: make(chan int), net: simnet.New(p.Seed, p.Latency), book: memory.NewBook(membership.Term)}
 	w.history.Start = time.Now()
+	if p.Replicas == 1 {
+		w.history.Add(history.Event{Kind: history.Unreplicated})
+	}
 	w.remote = w.newMachine(remoteNumber)
 	go w.collectGarbage()
 	for range p.Nodes {

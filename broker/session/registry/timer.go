@@ -200,6 +200,7 @@ func (r *Registry) due(now time.Time, c *Client) {
 	}
 	if c.will != nil && !now.Before(c.away.willDue) {
 		work.will, work.info = c.will, c.info
+		c.beginWillWrite(&work) // for HasWill
 		c.dropDelayedWill(&b)
 	}
 	if !c.away.expires.IsZero() && !now.Before(c.away.expires) {

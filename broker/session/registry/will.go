@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 )
@@ -185,16 +186,30 @@ func (r *Registry) DiscardWill(c *Client, a Attachment) {
 	r.batchSubmitted(c.key, &work)
 }
 
-// DropWill removes the will of an offline client, if there is one. It is called after the client has
-// connected to another node.
-func (r *Registry) DropWill(key mqtt.SessionKey) {
+// DropWill removes the will of an offline client that has connected to another node. If there is one, it calls dropped with the client's
+// lock held, and with the batch that deletes the will.
+func (r *Registry) DropWill(key mqtt.SessionKey, dropped func(*hook.Client, *mqtt.Will, *store.Batch)) {
 	var b store.Batch
 	r.with(key, func(c *Client) {
-		if c.conn == nil && c.will != nil {
+		if w := c.will; c.conn == nil && w != nil {
 			c.dropDelayedWill(&b)
+			dropped(c.info, w, &b)
 			r.commit(&b, nil)
 		}
 	})
+}
+
+// HasWill reports whether a client has a will, or may have one that is about to be passed to Deps.Publish.
+func (r *Registry) HasWill(key mqtt.SessionKey) (has bool) {
+	s := r.at(key)
+	r.with(key, func(c *Client) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		has = c.will != nil || s.willWrites[c].count > 0
+	})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return has || s.unsubmitted[key].count > 0
 }
 
 // delayWill sets when the will of an offline client is due: after its delay, or when the session expires. Called with

@@ -68,7 +68,7 @@ func FuzzWire(f *testing.F) {
 		codec(f, will, func(x *mqtt.Will) []byte { return format.AppendWill(nil, x) }, whole((*format.Reader).Will)),
 		codec(f, &mqtt.Message{QoS: 1, Retain: true, Expires: now, Publisher: m.Publisher, Properties: properties, Payload: m.Payload},
 			func(x *mqtt.Message) []byte { return format.AppendRetained(nil, x) }, format.ParseRetained),
-		codec(f, table.Facts{Generation: 1, Cleared: 2, Connected: 3, User: "u", NotPresent: true},
+		codec(f, table.Facts{Generation: 1, Cleared: 2, Connected: 3, User: "u", NotPresent: true, Will: true},
 			func(x table.Facts) []byte { return x.Append(nil) }, whole(table.ReadFacts)),
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {

@@ -36,21 +36,37 @@ type Facts struct {
 	User string
 	// NotPresent says that the client is to get session present 0: its packet identifiers may be of another generation.
 	NotPresent bool
+	// Will says that the owner may have a will of the client.
+	Will bool
 }
+
+// The flags of Facts.
+const (
+	flagNotPresent = 1 << iota
+	flagWill
+)
 
 // Append appends the facts:
 //
-//	generation | cleared | connected | expiry in seconds | not present 1 | user
+//	generation | cleared | connected | flags 1 | user
 func (f *Facts) Append(b []byte) []byte {
 	b = wire.AppendUvarints(b, uint64(f.Generation), uint64(f.Cleared), uint64(f.Connected))
-	return format.AppendBytes(format.AppendFlag(b, f.NotPresent), f.User)
+	var flags byte
+	if f.NotPresent {
+		flags |= flagNotPresent
+	}
+	if f.Will {
+		flags |= flagWill
+	}
+	return format.AppendBytes(append(b, flags), f.User)
 }
 
 // ReadFacts reads what Facts.Append has written.
 func ReadFacts(r *format.Reader) Facts {
-	return Facts{Generation: gossip.Clock(r.Uvarint()), Cleared: gossip.Clock(r.Uvarint()),
-		Connected:  gossip.Clock(r.Uvarint()),
-		NotPresent: r.Byte() != 0, User: r.String()}
+	f := Facts{Generation: gossip.Clock(r.Uvarint()), Cleared: gossip.Clock(r.Uvarint()), Connected: gossip.Clock(r.Uvarint())}
+	flags := r.Byte()
+	f.NotPresent, f.Will, f.User = flags&flagNotPresent != 0, flags&flagWill != 0, r.String()
+	return f
 }
 
 // OwnershipOf reads a record of kind Session.

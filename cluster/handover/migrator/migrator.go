@@ -27,8 +27,9 @@ import (
 // Migrator is this node's part in all migrations. Sessions are named as by format.SessionName. Safe for concurrent
 // use.
 type Migrator struct {
-	// FlushWills is wills.Wills.Flush. Set before Start.
-	FlushWills func(client string) bool
+	// FlushWills is wills.Wills.Flush, and DiscardWill is wills.Wills.Discard. Set before Start.
+	FlushWills  func(client string) bool
+	DiscardWill func(mqtt.SessionKey)
 	// RoutesStale is routes.Remote.Stale. Set before Start.
 	RoutesStale func() bool
 	// Opened is closed when clients can register. Set before Start.

@@ -78,6 +78,10 @@ type registration struct {
 	bypassed bool
 	// overrules is set for a clean start above the pending fence of another node, which may be draining the old generation.
 	overrules bool
+	// willAt is a node that was not asked for the session, and may have a will of the client; 0 = none.
+	willAt membership.Node
+	// expectsWill is the result of wills.Wills.Expect; nil = there is no such will.
+	expectsWill func(attached bool)
 	// fenced gets the result of a round of fence; nil = there is none.
 	fenced func(error)
 }
@@ -160,6 +164,9 @@ func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 		c = table.Ownership{Node: a.Owner}
 	}
 	owner := s.Migrator.Owner(c)
+	if reg.willAt = 0; owner == 0 && c.Will {
+		reg.willAt = c.Node
+	}
 	switch {
 	case s.Node.Stopped() || s.Members.Leaving():
 		s.Table.Later(func() { s.arrived(reg, members.ErrLeaves) })
@@ -224,6 +231,9 @@ func (s *Sessions) proceed(reg *registration) {
 	if reg.discarded && !reg.volatile {
 		reg.conn.Fence = func(then func(error)) { s.fence(reg, then) }
 	}
+	if reg.willAt != 0 {
+		reg.expectsWill = s.Wills.Expect(reg.name, reg.willAt)
+	}
 	reg.then(fresh, nil)
 }
 
@@ -236,9 +246,13 @@ func (s *Sessions) Registered(_ time.Time, n *registry.Connection, err error) {
 		s.claim(reg)
 	}
 	s.Table.Unlock()
-	if reg != nil {
-		s.release(reg, true)
+	if reg == nil {
+		return
 	}
+	if reg.expectsWill != nil {
+		reg.expectsWill(err == nil)
+	}
+	s.release(reg, true)
 }
 
 // claim claims the session that a connection has. Called with the table's lock held.
@@ -253,6 +267,8 @@ func (s *Sessions) claim(reg *registration) {
 		c = table.Ownership{Generation: now, Cleared: c.Fenced()}
 	}
 	c.Connected, c.NotPresent, c.User = now, false, n.Owner().Encode()
+	// A connection that is refused after all restores the delayed will of the last one.
+	c.Will = n.Will != nil || c.Will && !n.CleanStart || s.Node.WaitingWill(n.Info.Key) != nil
 	if n.CleanStart {
 		c.Cleared = now
 	}

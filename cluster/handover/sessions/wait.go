@@ -61,12 +61,16 @@ func (s *Sessions) await(reg *registration, w *migrator.Wait, volatile bool, lat
 	default:
 		s.Node.Go(func() {
 			var err error
+			var willAt membership.Node
+			if discards && s.mayHaveWill(reg, p.Owner, latest) {
+				willAt = p.Owner
+			}
 			switch {
 			case !discards:
 				err = s.refusal(reg, p)
-			case s.willWaits(reg, p.Owner):
+			case s.willWaits(reg, p.Owner, willAt != 0):
 			case volatile || s.Recovery.CheckQuorum(p.Owner, !s.Lease.Required()) == nil:
-				w.Bypass(p.Owner, volatile, func() { reg.discarded, reg.bypassed, reg.volatile = true, true, volatile })
+				w.Bypass(p.Owner, volatile, func() { reg.discarded, reg.bypassed, reg.volatile, reg.willAt = true, true, volatile, willAt })
 			case s.Recovery.Probe(p.Owner) != recovery.Direct:
 				err = s.unreachable(p.Owner, "a clean start needs that node or a quorum")
 			}
@@ -94,10 +98,16 @@ func (s *Sessions) endsWithConnection(reg *registration, owner membership.Node, 
 
 var errNoWill = errors.New("no will of the client is waiting")
 
-// willWaits reports whether an owner is late only because the client's will waits for its tenant's turn. A session that began
-// now would publish ahead of that will.
-func (s *Sessions) willWaits(reg *registration, owner membership.Node) bool {
-	if s.Node.Registry.Tenants.Of(format.ParseSession(reg.name).Mountpoint) == nil {
+// mayHaveWill reports whether an owner has a will of the client, or its ownership record has not arrived.
+func (s *Sessions) mayHaveWill(reg *registration, owner membership.Node, latest gossip.Stamp) bool {
+	c := s.Table.Lookup(reg.name)
+	return c.Will || c.Node != owner || c.Stamp.Compare(latest) < 0
+}
+
+// willWaits reports whether an owner is late only because a will of the client waits, for its tenant's turn or for another node. A
+// session that began now would publish ahead of that will. mayHave is the result of mayHaveWill.
+func (s *Sessions) willWaits(reg *registration, owner membership.Node, mayHave bool) bool {
+	if !mayHave {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(s.Node.Context, s.Recovery.Step())

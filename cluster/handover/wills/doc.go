@@ -3,7 +3,7 @@
 //
 // A will that is due is published at once, with these exceptions:
 //
-//	the client has connected to another node   it is discarded: it would follow the messages of the new connection
+//	the client has connected to another node   it is discarded, unless that connection waits for it (below)
 //	it is from a backup                        it is discarded, unless the whole cluster was lost (backup.go)
 //	it is from a salvaged store                it is not retained if its topic was written since
 //	the store has failed                       the next incarnation has it, and publishes it
@@ -14,6 +14,13 @@
 // A held will stays in the store, and its client's ownership record stays in the table. So the next connection asks this
 // node, which publishes the will before it answers. A node that cannot know of that connection dates the will's retained
 // message back to when it last knew (mqtt.Will.Clock).
+//
+// # A connection that has not asked
+//
+// A clean start does not wait for an unreachable node. If the old ownership record mentions a will, the new connection gets its
+// CONNACK, but its messages wait while its node requests that will (expect.go). The old node, usually after its failover, publishes a
+// superseded will only on such a request (superseded.go). So a will is never late because the new node has given up or crashed.
+// Across a cut link, a third node relays the request. While the old node lacks any link, the new one publishes the will.
 //
 // Spec: MQTT 5.0 §3.1.2.5, §3.1.3.2.2.
 //

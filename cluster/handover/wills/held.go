@@ -125,6 +125,9 @@ func (w *Wills) watch(changes []gossip.Change) {
 			for _, pending := range w.held.byName[c.Key] {
 				pending.superseded = w.superseded(pending)
 			}
+			if c.Now.Present && c.Now.Node == w.node.Self { // a request would be for the will of this connection
+				delete(w.discards.byName, c.Key)
+			}
 		}
 	}
 }
@@ -168,11 +171,12 @@ func (w *Wills) Close() {
 func (w *Wills) next(now time.Time) *due {
 	w.table.Lock()
 	defer w.table.Unlock()
+	w.discards.expire(now)
 	return w.held.pop(func(pending *due) bool {
 		age := min(now.Sub(pending.at), now.Sub(w.node.Started()))
 		waits := age < holdLeast || pending.behind && age < holdMost && (!w.members.Current() || w.awaitsCluster(pending)) ||
-			!w.canPublish(pending) || pending.ticket.Held()
-		pending.admitted = !waits
+			!w.canPublish(pending.key) || pending.ticket.Held()
+		pending.admitted = !waits || pending.requested
 		return !waits || pending.released
 	})
 }
@@ -186,11 +190,15 @@ func (w *Wills) release(pending *due) {
 	}
 	flush := func() {}
 	pending.once.Do(func() {
-		w.table.Lock()
-		discard, admitted := w.superseded(pending) || w.outdated(pending), pending.admitted
-		w.table.Unlock()
 		b := store.Batch{Sync: true}
 		b.DropRecord(pending.record)
+		w.table.Lock()
+		superseded := w.superseded(pending)
+		if superseded {
+			w.discard(pending, &b)
+		}
+		discard, admitted := superseded || w.outdated(pending), pending.admitted
+		w.table.Unlock()
 		if !discard && !w.fenced() {
 			flush = w.publish(time.Now(), pending, admitted, &b)
 		}

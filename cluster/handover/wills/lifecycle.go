@@ -33,14 +33,7 @@ func (e events) CaughtUp() bool {
 	return !started.IsZero() && (age >= holdMost || age >= holdLeast && w.members.Current())
 }
 
-func (e events) ReachesAll() bool {
-	for _, p := range e.wills.members.Peers() {
-		if s := p.Status(); !s.Takes || time.Since(s.Heard) > silentAfter {
-			return false
-		}
-	}
-	return true
-}
+func (e events) ReachesAll() bool { return e.wills.reachesAll() }
 
 func (e events) ConnectedElsewhere(c *lifecycle.Connection) bool {
 	t := e.wills.table

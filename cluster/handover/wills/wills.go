@@ -16,6 +16,8 @@ import (
 	"github.com/lunemq/lunemq/cluster/gossip/lease"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/internal/local"
+	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/transport/call"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 	"github.com/lunemq/lunemq/cluster/transport/link"
 )
@@ -29,14 +31,19 @@ type Wills struct {
 	node    *local.Node
 	table   *table.Table
 	members *members.Members
+	calls   *call.Calls
 	lease   *lease.Lease
 	backup  Backup
-	memory  *ledger.Pool // of held wills
+	memory  *ledger.Pool    // of held and discarded wills
+	running context.Context // until stop is called
+	stop    context.CancelFunc
 
-	counts sync.Map // of *counts, by mountpoint
+	counts   sync.Map // of *counts, by mountpoint
+	expected expectations
 
 	// Guarded by the table's lock:
-	held held
+	held     held
+	discards discards
 }
 
 // counts has the number of published wills of a mountpoint, and how many of them Flush has waited for.
@@ -67,19 +74,32 @@ type due struct {
 	memory      *ledger.Hold
 	ticket      *mqtt.Ticket // of the batch that writes the record
 	superseded  bool         // guarded by the table's lock
+	requested   bool         // likewise; the new connection waits for it
 	released    bool         // likewise
 	admitted    bool         // likewise; see publish
 	once        sync.Once
+}
+
+func newDue(info *hook.Client, will *mqtt.Will) *due {
+	pending := &due{key: will.Message.Publisher, info: info, will: will, at: time.Now()}
+	if info != nil {
+		pending.key, pending.clientBytes = info.Key, info.Grants().Bytes()+info.CertBytes()
+	}
+	pending.name = format.SessionName(pending.key)
+	return pending
 }
 
 // silentAfter is how long a healthy link may be silent.
 const silentAfter = link.Beat * 3 / 2
 
 // New returns Wills as a watcher of the table.
-func New(n *local.Node, t *table.Table, m *members.Members, l *lease.Lease, backup Backup) *Wills {
-	w := &Wills{node: n, table: t, members: m, lease: l, backup: backup}
+func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls, l *lease.Lease, backup Backup) *Wills {
+	w := &Wills{node: n, table: t, members: m, calls: calls, lease: l, backup: backup}
+	w.running, w.stop = context.WithCancel(n.Context)
+	w.expected.byNode = map[membership.Node][]*expectation{}
 	w.memory = n.Registry.Ledger.Pool(ledger.Budget{Name: "held_wills", Resource: ledger.Memory, Limit: func() int64 { return maxHeld }})
 	t.Watch(w.watch)
+	calls.Handle(call.Wills, w.serve)
 	return w
 }
 
@@ -102,14 +122,10 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 	if w.fenced() && !will.Volatile {
 		return func() {}
 	}
-	pending := &due{key: will.Message.Publisher, info: info, will: will, at: time.Now()}
-	if info != nil {
-		pending.key, pending.clientBytes = info.Key, info.Grants().Bytes()+info.CertBytes()
-	}
-	pending.name = format.SessionName(pending.key)
+	pending := newDue(info, will)
 	w.table.Lock()
 	uncertain, superseded := w.assess(pending), w.superseded(pending)
-	admitted := !uncertain && w.canPublish(pending)
+	admitted := !uncertain && w.canPublish(pending.key)
 	hold := !admitted && !superseded && !will.Volatile && !w.TakenOver(pending.name)
 	if hold {
 		pending.record, pending.ticket = registry.KeepWill(will, b), b.Ticket()
@@ -117,6 +133,9 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 		pending.memory.Charge(int64(pending.size())) // Admit limits them
 		w.held.add(pending)
 		w.table.RequestMissing(pending.at)
+	}
+	if superseded {
+		w.discard(pending, b)
 	}
 	discard := superseded || w.outdated(pending)
 	w.table.Unlock()
@@ -130,13 +149,23 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 func (w *Wills) fenced() bool { return w.node.Store.Refuses(false) != nil }
 
 // canPublish reports whether a will would reach all persistent sessions, and be authorized by current records.
-func (w *Wills) canPublish(pending *due) bool {
-	return w.lease.Held() && w.node.Admission.Opened() && w.node.Registry.WillReserve.Refuses(pending.key.Mountpoint) == nil
+func (w *Wills) canPublish(key mqtt.SessionKey) bool {
+	return w.lease.Held() && w.node.Admission.Opened() && w.node.Registry.WillReserve.Refuses(key.Mountpoint) == nil
 }
 
-// superseded reports whether the client has connected to another node. Called with the table's lock held.
+// reachesAll reports whether all other nodes take messages, and none is silent.
+func (w *Wills) reachesAll() bool {
+	for _, p := range w.members.Peers() {
+		if s := p.Status(); !s.Takes || time.Since(s.Heard) > silentAfter {
+			return false
+		}
+	}
+	return true
+}
+
+// superseded reports whether the client has connected to another node, and may have published there. Called with the table's lock held.
 func (w *Wills) superseded(pending *due) bool {
-	return pending.superseded || w.table.ConnectedElsewhere(pending.name, gossip.Clock(pending.will.Clock))
+	return !pending.requested && (pending.superseded || w.table.ConnectedElsewhere(pending.name, gossip.Clock(pending.will.Clock)))
 }
 
 // assess sets pending.known and pending.behind, and reports whether the ownership record of a later connection may be about to arrive.
@@ -177,18 +206,25 @@ func (w *Wills) publish(now time.Time, pending *due, admitted bool, b *store.Bat
 	b.Admitted = b.Admitted || admitted
 	defer w.node.Registry.WillReserve.Admit(pending.key.Mountpoint, b)()
 	flush = w.node.PublishWill(now, pending.info, &will, b)
-	if done := w.node.WaitingWill(pending.key); done != nil {
-		c := w.countsOf(pending.key.Mountpoint)
-		c.waiting.Add(1)
-		w.node.Go(func() {
-			defer c.waiting.Add(-1)
-			if w.awaitTurn(done) && !w.fenced() {
-				c.published.Add(1)
-				w.node.Registry.Coordinator.Ended(pending.key) // its ownership record may have stayed for the will
-			}
-		})
-	}
+	w.followWaiting(pending.key)
 	return flush
+}
+
+// followWaiting does what is due when the local.Node.WaitingWill of a client ends, if it has one.
+func (w *Wills) followWaiting(key mqtt.SessionKey) {
+	done := w.node.WaitingWill(key)
+	if done == nil {
+		return
+	}
+	c := w.countsOf(key.Mountpoint)
+	c.waiting.Add(1)
+	w.node.Go(func() {
+		defer c.waiting.Add(-1)
+		if w.awaitTurn(done) && !w.fenced() {
+			c.published.Add(1)
+			w.node.Registry.Coordinator.Ended(key) // its ownership record may have stayed for the will
+		}
+	})
 }
 
 // awaitTurn waits for a result of local.Node.WaitingWill. It returns false if the node stops.
@@ -227,10 +263,12 @@ func (w *Wills) Flush(name string) bool {
 	return true
 }
 
-// awaitPeers waits until the reachable nodes have the messages of a mountpoint that were routed so far, or ctx ends.
+// awaitPeers waits until the reachable nodes have the messages of a mountpoint that were routed so far, or ctx ends. Just after
+// the start it waits for all nodes, because links open one by one.
 func (w *Wills) awaitPeers(ctx context.Context, mountpoint string) {
+	starting := time.Since(w.node.Started()) < local.Patience
 	for _, p := range w.members.Peers() {
-		if s := p.Status(); s.LinkIncarnation == 0 || s.Takes && time.Since(s.Heard) > silentAfter {
+		if s := p.Status(); s.LinkIncarnation == 0 && !starting || s.Takes && time.Since(s.Heard) > silentAfter {
 			continue
 		}
 		if p.AwaitIn(ctx, mountpoint) != nil {

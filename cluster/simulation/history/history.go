@@ -22,7 +22,7 @@ const (
 	Subscribed Kind = "suback"       // Topic, Group: the session must get the later messages
 	Known      Kind = "known"        // the client must find its session from now on; Subscribed says that, too
 	Ended      Kind = "session-ends" // the client is about to discard its session, or to let it expire
-	Willed     Kind = "will"         // Message, Topic, QoS, Delay, Node: sent with the last CONNECT
+	Willed     Kind = "will"         // Message, Topic, QoS, Delay, Clean, Node: sent with the last CONNECT
 	Sent       Kind = "publish"      // Message, Node, Topic, QoS, Retain, Empty, Relayed, Wait
 	Repeated   Kind = "republish"    // Message, Node: sent again, on another connection
 	Acked      Kind = "acknowledged" // Message: PUBACK or PUBREC without an error
@@ -39,17 +39,18 @@ const (
 
 // Events of the cluster.
 const (
-	Fault      Kind = "fault"    // Text, for timelines only
-	Command    Kind = "command"  // Node, Text: an operator has changed the user Client
-	NoSpace    Kind = "no-space" // the disk of Node is short of space
-	Broken     Kind = "broken"   // Node and Other, 0 = all, may not reach each other until Healed
-	Skewed     Kind = "skewed"   // the clock of Node is wrong
-	Killed     Kind = "killed"   // Node has exited or was killed; it is back at Healed
-	Started    Kind = "started"  // Node
-	FailedOver Kind = "failover" // Node runs on the machine Other
-	Healed     Kind = "healthy"  // all nodes reach each other and have the same state
-	Kept       Kind = "retained" // Node, Topic, Message: the retained message at the end, 0 = none
-	Mourned    Kind = "settled"  // clients without a connection have had none for longer than the delay of any will
+	Fault        Kind = "fault"        // Text, for timelines only
+	Command      Kind = "command"      // Node, Text: an operator has changed the user Client
+	NoSpace      Kind = "no-space"     // the disk of Node is short of space
+	Broken       Kind = "broken"       // Node and Other, 0 = all, may not reach each other until Healed
+	Unreplicated Kind = "unreplicated" // the nodes have no replicas
+	Skewed       Kind = "skewed"       // the clock of Node is wrong
+	Killed       Kind = "killed"       // Node has exited or was killed; it is back at Healed
+	Started      Kind = "started"      // Node
+	FailedOver   Kind = "failover"     // Node runs on the machine Other
+	Healed       Kind = "healthy"      // all nodes reach each other and have the same state
+	Kept         Kind = "retained"     // Node, Topic, Message: the retained message at the end, 0 = none
+	Mourned      Kind = "settled"      // clients without a connection have had none for longer than the delay of any will
 )
 
 // Event is one entry of a history. Nodes and messages are numbered from 1.
@@ -66,6 +67,7 @@ type Event struct {
 	Relayed bool          // the message is delayed or comes over a bridge, so it has no order
 	Wait    time.Duration // of a delayed message
 	Delay   bool          // the will has a delay, longer than it takes to reconnect
+	Clean   bool          // the session of the will ends with its connection
 	Present bool
 	Node    int
 	Other   int // node
@@ -92,6 +94,7 @@ func (e Event) String() string {
 	add(e.Retain, "retain")
 	add(e.Empty, "empty")
 	add(e.Delay, "delayed")
+	add(e.Clean, "clean")
 	add(e.Wait != 0, "delay=%v", e.Wait)
 	add(e.Kind == Opened, "session_present=%t", e.Present)
 	add(e.Reason != 0, "reason=%s", e.Reason)

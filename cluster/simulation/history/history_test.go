@@ -131,10 +131,12 @@ func TestHistory_Wills(t *testing.T) {
 		return Event{Kind: Willed, Client: "w", Message: 1, Topic: "t", QoS: 2, Node: 1, Delay: delay}
 	}
 	is := func(k Kind) Event { return Event{Kind: k, Client: "w"} }
-	now, later := will(false), will(true)
+	now, later, clean := will(false), will(true), will(false)
+	clean.Clean = true
 	asked, opened, left, closed := is(Asked), is(Opened), is(Left), is(Closed)
 	killed, healed, mourned := Event{Kind: Killed, Node: 1}, Event{Kind: Healed}, Event{Kind: Mourned}
 	started := Event{Kind: Started, Node: 1}
+	broken := func(node int) Event { return Event{Kind: Broken, Node: node, At: time.Minute} }
 	const never, always, perhaps = 1, 2, 3
 	for _, x := range []struct {
 		name   string
@@ -160,7 +162,13 @@ func TestHistory_Wills(t *testing.T) {
 		{"the node dies, and the client goes elsewhere", []Event{now, opened, killed, closed, asked, opened, mourned}, always},
 		{"the node dies behind the connection", []Event{now, opened, closed, killed, mourned}, always},
 		{"migrated across a cut", []Event{now, opened, {Kind: Broken, Node: 1}, asked, is(Migrated), {Kind: Opened, Client: "w", Present: true}}, always},
-		{"a new session across a cut", []Event{now, opened, {Kind: Broken, Node: 1}, asked, opened}, perhaps},
+		{"a new session across a cut", []Event{now, opened, healed, broken(1), asked, opened}, always},
+		{"the cut is older than the connection", []Event{now, opened, {Kind: Broken, Node: 1}, asked, opened}, perhaps},
+		{"two nodes are cut off", []Event{now, opened, healed, broken(1), broken(2), asked, opened}, perhaps},
+		{"the node crashes twice", []Event{now, opened, healed, broken(1), killed, asked, opened, killed}, perhaps},
+		{"clean, one other node is down", []Event{broken(2), clean, opened, closed}, always},
+		{"clean, without a quorum", []Event{broken(2), broken(3), clean, opened, closed}, perhaps},
+		{"no replicas", []Event{{Kind: Unreplicated}, now, opened, healed, broken(1), asked, opened}, perhaps},
 		{"the node dies behind a goodbye", []Event{now, opened, left, killed, mourned}, perhaps},
 		{"the node dies before a goodbye", []Event{now, opened, killed, left, mourned}, perhaps},
 		{"the node dies after a goodbye", []Event{now, opened, left, healed, killed, mourned}, never},

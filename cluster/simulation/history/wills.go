@@ -1,6 +1,9 @@
 package history
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // fate is what has to become of a will.
 type fate byte
@@ -45,6 +48,8 @@ func (f *facts) fate(at int) fate {
 		case e.Client != w.Client, l.back, e.Kind == Asked && l.began && f.refused(at+1+i):
 		case e.Kind == Migrated && w.Delay && f.abandoned(w.Client, e.Node, at):
 			return unknown // that node accepts the connection only now, which discards a delayed will
+		case e.Kind == Opened && !l.began && w.Clean && f.mayLackQuorum(w.Node, at+1+i):
+			return unknown // the node may have accepted the will without a commit
 		case e.Kind == Opened:
 			l.began, l.back = true, l.ended
 		case !l.ended && (e.Kind == Left || e.Kind == Closed || e.Kind == Asked):
@@ -58,7 +63,7 @@ func (f *facts) fate(at int) fate {
 }
 
 // superseded reports whether the client of the will at a place may have got a session without the consent of the will's node.
-// That node then discards the will. A session that has migrated from there has its consent.
+// A second fault can then end the will. A session that has migrated from there has its consent.
 func (f *facts) superseded(at int) bool {
 	w, apart := &f.events[at], false
 	for i, e := range f.events[at:] {
@@ -74,6 +79,44 @@ func (f *facts) superseded(at int) bool {
 		}
 	}
 	return apart
+}
+
+// spread is the time in which the other nodes learn of a connection.
+const spread = 500 * time.Millisecond
+
+// singleFault reports whether only the node of the will at a place, or links of it, failed until the client's next connection had
+// published. That node must have replicas, have failed after the others had learned of the connection, and have crashed at most once.
+func (f *facts) singleFault(at int) bool {
+	w, opened, asked := &f.events[at], -1, -1
+	end := slices.IndexFunc(f.events[at+1:], func(e Event) bool { return e.Client == w.Client && e.Kind == Opened })
+	if end < 0 || slices.ContainsFunc(f.events[:at], func(e Event) bool { return e.Kind == Unreplicated || e.Kind == Skewed }) {
+		return false
+	}
+	opened, end = at+1+end, len(f.events)
+	for i, e := range f.events[opened:] {
+		if e.Client == w.Client && e.Kind == Asked && asked < 0 {
+			asked = opened + i
+		} else if e.Client == w.Client && e.Kind == Acked && asked >= 0 {
+			end = opened + i
+			break
+		}
+	}
+	crashes := 0
+	for i, e := range slices.Backward(f.events[:end]) {
+		switch {
+		case e.Kind == Healed && i < asked:
+			return true
+		case e.Kind == Skewed, e.Kind == NoSpace && e.Node != w.Node:
+			return false
+		case e.Kind == Broken && (e.Node != w.Node && e.Other != w.Node || e.At < f.events[opened].At+spread):
+			return false
+		case e.Kind == Killed:
+			if crashes++; crashes > 1 || e.Node != w.Node {
+				return false
+			}
+		}
+	}
+	return asked >= 0
 }
 
 // refused reports whether the CONNECT at a place in the history was refused.
@@ -96,6 +139,23 @@ func (f *facts) abandoned(client string, node, at int) bool {
 			return true
 		case e.Kind == Asked, e.Kind == Opened, e.Kind == Refused:
 			waiting = e.Kind == Asked && e.Node == node
+		}
+	}
+	return false
+}
+
+// mayLackQuorum reports whether a node, or two others, have had a fault between the last healthy state and a place in the history.
+func (f *facts) mayLackQuorum(node, at int) bool {
+	other := 0
+	for _, e := range slices.Backward(f.events[:at]) {
+		switch {
+		case e.Kind == Healed:
+			return false
+		case e.Kind != Broken:
+		case e.Node == node || e.Other == node || other != 0 && e.Node != other:
+			return true
+		default:
+			other = e.Node
 		}
 	}
 	return false
@@ -130,15 +190,20 @@ func (l *life) fate(delayed, gone bool) fate {
 	return unknown
 }
 
-// Fates counts the wills that must be "published", and those that must be "forgotten".
+// Fates counts the wills that must be "published", those of them that may have been "requested" after a clean start, and those that
+// must be "forgotten".
 func Fates(events []Event) map[string]int {
-	f, n := read(events), [forgotten + 1]int{}
+	f, n, requested := read(events), [forgotten + 1]int{}, 0
 	for i := range events {
-		if events[i].Kind == Willed {
-			n[f.fate(i)]++
+		if events[i].Kind != Willed {
+			continue
+		}
+		fate := f.fate(i)
+		if n[fate]++; fate == published && f.superseded(i) && f.singleFault(i) {
+			requested++
 		}
 	}
-	return map[string]int{"published": n[published], "forgotten": n[forgotten]}
+	return map[string]int{"published": n[published], "requested": requested, "forgotten": n[forgotten]}
 }
 
 // Wills returns the wills that a subscriber lacks, and those that one has got though their clients had sent DISCONNECT
@@ -165,7 +230,7 @@ func Wills(events []Event) (bad []Finding) {
 		fate := f.fate(i)
 		for _, who := range readers[w.Topic] {
 			switch at, had := got[who][w.Message]; {
-			case fate == published && !had && !f.superseded(i):
+			case fate == published && !had && (!f.superseded(i) || f.singleFault(i)):
 				bad = append(bad, found(WillLost, w.Client, w.Message, "%s lacks the will %d of %s, sent at %d", who, w.Message, w.Client, i))
 			case fate == forgotten && had:
 				bad = append(bad, found(WillUndue, w.Client, w.Message, "%s got the will %d of %s at %d, which was sent at %d and not to be published", who, w.Message, w.Client, at, i))

@@ -35,6 +35,7 @@ const (
 	Orphans                 // recovery
 	Page                    // transfer
 	CatchUp                 // records
+	Wills                   // wills
 	methods
 )
 
