@@ -90,7 +90,7 @@
 // deliveries, including those in handoff queues. No other node knows it: after a failure the node's next incarnation
 // publishes it, and the fencing of the store makes that happen once. A delayed will is in the session's record and migrates
 // with it. A node publishes a will that is due before it lets the client continue elsewhere (package wills). So a refused
-// connection changes nothing.
+// connection changes nothing. If a clean start cannot ask that node, its messages wait for the will instead.
 //
 // Commits of a store are ordered. What a crash could undo has no effect outside the node before its commit:
 //
@@ -113,7 +113,7 @@
 // node until that acknowledges them (package stream). A CONNECT waits for the client's coordinator and for the owner of
 // its session, or for a quorum if it begins a persistent one. It does not wait for the backlog of a session that migrates:
 // newer messages of QoS 1 and 2 wait for that, and SUBSCRIBE and UNSUBSCRIBE up to a second for the routes of the members.
-// A SUBACK waits until the other nodes have the subscription, for
+// The messages of a clean start wait for the failover of a node that has the client's will. A SUBACK waits until the other nodes have the subscription, for
 // cluster.spill_after at most. With replicas, a publisher also waits while its node has no lease, and the SUBACK of a
 // persistent session until the leases of silent or crashed nodes have expired. Messages and requests for a node that has missed a change
 // of the shared records wait until it has caught up (package peer). Nothing else waits for another node.

@@ -445,6 +445,21 @@ func TestLease_AutoSubscribeAgain(t *testing.T) {
 	})
 }
 
+// TestLease_AutoSubscribeAcrossACutLink: a client is told why it is refused if the previous owner cannot learn its automatic subscription.
+func TestLease_AutoSubscribeAcrossACutLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := scenario.StartReplicated(t, 3, clustertest.Options{Set: []string{"auto_subscribe.a=a", "auto_subscribe.a.qos=1"}})
+		x.Node(1).Connect(scenario.Persistent("c"))
+		scenario.Converge(x)
+		scenario.CutLink(x, 1, 3)
+		c := scenario.ExpectResumed(t, x.Node(2))
+		c.Send(&packet.Unsubscribe{PacketID: 1, Filters: []string{"a"}})
+		brokertest.Next[*packet.Unsuback](c)
+		scenario.CutLink(x, 1, 2)
+		scenario.ExpectUnavailable(t, x.Node(2), scenario.Persistent("c"))
+	})
+}
+
 // TestLease_BlackoutAtSuback: any quorum knows a subscription from its disks, also without the subscriber's node.
 func TestLease_BlackoutAtSuback(t *testing.T) {
 	for _, back := range [][]int{{2, 3}, {2, 3, 4}, {2, 3, 5}, {2, 4, 5}, {3, 4, 5}} {

@@ -102,8 +102,7 @@ func (a *attachment) coordinate(now time.Time) {
 				a.conn.srv.newClients.release(a)
 			}
 			if now := time.Now(); errors.Is(err, registry.ErrUnreachable) {
-				a.conn.refuse(now, hook.Verdict{Decision: hook.Deny, Code: mqtt.ServerUnavailable, Reason: err.Error(),
-					ReasonString: registry.ErrUnreachable.Error()})
+				a.conn.refuse(now, unreachable(err))
 			} else if err != nil {
 				a.conn.refuse(now, hook.Verdict{Outage: hook.ClusterOutage, Reason: err.Error()})
 			} else {
@@ -112,6 +111,11 @@ func (a *attachment) coordinate(now time.Time) {
 			}
 		})
 	})
+}
+
+// unreachable returns the verdict for an error that wraps registry.ErrUnreachable.
+func unreachable(err error) hook.Verdict {
+	return hook.Verdict{Decision: hook.Deny, Code: mqtt.ServerUnavailable, Reason: err.Error(), ReasonString: registry.ErrUnreachable.Error()}
 }
 
 // reserveSession reserves the session and attaches the client. Another connection of the client continues
@@ -288,6 +292,8 @@ func (a *attachment) accept(now time.Time, w session.Accepted, err error) {
 		}
 	}
 	switch {
+	case errors.Is(err, registry.ErrUnreachable):
+		a.conn.refuseLocked(now, unreachable(err))
 	case err != nil:
 		a.conn.leaveUnanswered(now, hook.Verdict{Outage: cmp.Or(a.outage, hook.StoreOutage), Reason: err.Error()})
 	case admission.Decision != hook.OK:

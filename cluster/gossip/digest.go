@@ -79,6 +79,9 @@ func (t *Table) digest(now time.Time, p *peer, d *Digest) error {
 	p.overruled, p.accepted = d.Overruled, d.Accepted
 	p.has = append([]LogMark{}, d.Marks...)
 	t.accept(p.node, d.Accepted)
+	if m != nil && d.Overruled == 0 {
+		m.overruled = false
+	}
 	t.raiseFloor(d.Floor)
 	for _, durable := range []bool{false, true} {
 		if err := t.startStream(now, p, Log{t.c.Self, durable}, theirs[Log{t.c.Self, durable}]); err != nil {

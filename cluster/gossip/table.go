@@ -82,7 +82,7 @@ type member struct {
 	lastSeen  time.Time // when it last sent a digest or joined
 	marks     map[Log]Seq
 	stored    map[Log]Seq // marks without LogMark.Unstored
-	overruled bool        // it has accepted an overruling of this incarnation
+	overruled bool        // it has accepted an overruling of this node, and still overrules this node
 }
 
 // New returns a table over the content of a storage. It clears this node's log of its last incarnation. The logs of

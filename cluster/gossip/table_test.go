@@ -352,3 +352,23 @@ func TestInherit_LongPartition(t *testing.T) {
 		x.expectFrom(t, 0)
 	}
 }
+
+// TestInherit_AbsentInTurn: a node that has once overruled another is later overruled by it. That is not mutual.
+func TestInherit_AbsentInTurn(t *testing.T) {
+	x := newInheritance(t)
+	x.stop(x.b, false)
+	x.a.t.Delete(true, kindKept, "other", Stamp{Clock: x.a.t.Clock(x.now), Node: x.a.id})
+	x.pass(t, 90*time.Second)
+	x.start(x.b)
+	x.settle(t)
+
+	x.stop(x.leaver, false)
+	x.cut[pair(x.a.id, x.b.id)] = true
+	x.b.t.Members(x.now, []Node{x.a.id, x.b.id})
+	x.a, x.b = x.b, x.a
+	x.deleteHalf(t)
+	clear(x.cut)
+	x.pass(t, 5*time.Second)
+	x.remove()
+	x.expectFrom(t, 10)
+}

@@ -10,7 +10,7 @@ import (
 // ErrUnconfirmed is wrapped by the errors of Coordinator.Announce.
 var ErrUnconfirmed = errors.New("the subscription was not confirmed in time; the client can retry")
 
-// ErrUnreachable is wrapped by an error of Coordinator.Register that may last until an operator acts. The client gets a
+// ErrUnreachable is wrapped by an error of a Coordinator that may last until an operator acts. The client gets a
 // CONNACK with Server unavailable, so that it can try another server. Spec: MQTT 5.0 §3.2.2.2.
 var ErrUnreachable = errors.New("the session of this client is on an unreachable node")
 

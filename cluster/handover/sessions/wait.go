@@ -235,7 +235,7 @@ func (s *Sessions) Announce(key mqtt.SessionKey, persistent bool, then func(erro
 
 // stillForwards is the error of a subscription that an earlier owner lacks.
 func (s *Sessions) stillForwards(n membership.Node) error {
-	return fmt.Errorf("cluster: %s, which still forwards messages to this session, is unreachable: %w", s.Node.NameOf(n), registry.ErrUnconfirmed)
+	return fmt.Errorf("%w: %w", s.unreachable(n, "it still forwards messages to the session"), registry.ErrUnconfirmed)
 }
 
 // propagate calls then once no node acknowledges messages without the subscriptions of a session. After a migration,
