@@ -109,20 +109,23 @@ func willMessage(now time.Time, w *mqtt.Will) *mqtt.Message {
 }
 
 // ExpectWill makes a will that another node has the WaitingWill of its client. The caller must call end once, before the server
-// stops: with the will if this node is to publish it, otherwise with nil. Neither function blocks.
-func (s *Server) ExpectWill(key mqtt.SessionKey) (end func(*mqtt.Will)) {
-	var will *mqtt.Will
+// stops, with the wills that this node is to publish. Neither function blocks.
+func (s *Server) ExpectWill(key mqtt.SessionKey) (end func(...*mqtt.Will)) {
+	var wills []*mqtt.Will
 	start := s.queueWill(key, nil, 0, func(committed func(error)) {
-		if will == nil {
+		if len(wills) == 0 {
 			committed(nil)
-			return
 		}
-		var b store.Batch
-		b.Then(committed)
-		s.commitWill(nil, willMessage(time.Now(), will), will, &b)
+		for i, w := range wills {
+			var b store.Batch
+			if i == len(wills)-1 {
+				b.Then(committed)
+			}
+			s.commitWill(nil, willMessage(time.Now(), w), w, &b)
+		}
 	})
-	return func(w *mqtt.Will) {
-		will = w
+	return func(passed ...*mqtt.Will) {
+		wills = passed
 		start()
 	}
 }

@@ -93,6 +93,7 @@ func (s *Sessions) writeFence(reg *registration, then func(error)) {
 		}
 	}
 	s.Table.Delete(true, table.Session, reg.name, s.Table.Stamp(reg.fenceEpoch()))
+	reg.ended = true
 	reg.fenced = func(noQuorum error) {
 		awaitDiscard()
 		then(noQuorum)

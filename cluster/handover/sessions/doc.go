@@ -24,7 +24,8 @@
 // A clean start fences no session whose messages for share groups may be only in the copy of an undecided migration. It waits
 // like a client that resumes.
 //
-// If a session begins without the owner, its messages wait for the will that the owner may have (package wills).
+// If a session begins without the owner, its messages wait for the will that the owner may have (package wills). So does the client's
+// next connection.
 //
 // A refusal is a CONNACK with Server unavailable. No migration begins for a client that has given up.
 //

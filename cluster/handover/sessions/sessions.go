@@ -81,7 +81,9 @@ type registration struct {
 	// willAt is a node that was not asked for the session, and may have a will of the client; 0 = none.
 	willAt membership.Node
 	// expectsWill is the result of wills.Wills.Expect; nil = there is no such will.
-	expectsWill func(attached bool)
+	expectsWill func(replaced bool)
+	// ended is set once writeFence has ended the old session, whatever becomes of the connection.
+	ended bool
 	// fenced gets the result of a round of fence; nil = there is none.
 	fenced func(error)
 }
@@ -250,7 +252,7 @@ func (s *Sessions) Registered(_ time.Time, n *registry.Connection, err error) {
 		return
 	}
 	if reg.expectsWill != nil {
-		reg.expectsWill(err == nil)
+		reg.expectsWill(err == nil || reg.ended)
 	}
 	s.release(reg, true)
 }
@@ -299,6 +301,30 @@ func (s *Sessions) release(reg *registration, admitted bool) {
 	s.Table.Lock()
 	defer s.Table.Unlock()
 	s.withdrawClaim(reg.name) // behind the ownership record
+	if reg.expectsWill != nil {
+		if done := s.Node.WaitingWill(reg.conn.Info.Key); done != nil {
+			s.Node.Go(func() { s.passTurnAfter(reg, done) })
+			return
+		}
+	}
+	s.passTurn(reg)
+}
+
+// passTurnAfter is passTurn once a connection has had time for the packets that have waited for a will. The next connection would
+// discard them, and its will would be published although they may end with DISCONNECT.
+func (s *Sessions) passTurnAfter(reg *registration, will <-chan struct{}) {
+	select {
+	case <-will:
+		s.Node.Sleep(s.Node.Context, Interval)
+	case <-s.Node.Context.Done():
+	}
+	s.Table.Lock()
+	defer s.Table.Unlock()
+	s.passTurn(reg)
+}
+
+// passTurn lets the next registration of a client begin. Called with the table's lock held.
+func (s *Sessions) passTurn(reg *registration) {
 	var stamp gossip.Stamp
 	if c := s.Table.Ownership(reg.name); c.Node == s.Node.Self {
 		stamp = c.Stamp

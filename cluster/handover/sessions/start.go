@@ -82,9 +82,9 @@ func (s *Sessions) reconcile() {
 		return true
 	})
 	for page := range slices.Chunk(clients, 1000) {
-		users := make([]string, len(page))
+		facts := make([]table.Facts, len(page))
 		for i, c := range page {
-			users[i] = c.Owner().Encode()
+			facts[i] = table.Facts{User: c.Owner().Encode(), Will: c.HasStoredWill()}
 		}
 		s.Table.Lock()
 		for i, client := range page {
@@ -97,7 +97,8 @@ func (s *Sessions) reconcile() {
 				s.Migrator.Abandon(name, table.Ownership{Facts: table.OwnershipOf(s.Table.Of(s.Node.Self, table.Session, name)).Facts})
 			default:
 				stamp := s.Table.Stamp(c.Stamp.Epoch + 1)
-				f := table.Facts{Generation: stamp.Clock, User: users[i]}
+				f := facts[i]
+				f.Generation = stamp.Clock
 				if s.Table.Of(s.Node.Self, table.Claim, name).Present { // it was being created, see claim
 					f.Cleared = c.Fenced()
 				}

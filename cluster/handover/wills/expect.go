@@ -30,7 +30,7 @@ const (
 type expectation struct {
 	client requestedWill
 	began  time.Time
-	end    func(*mqtt.Will) // see conn.Server.ExpectWill
+	end    func(...*mqtt.Will) // see conn.Server.ExpectWill
 }
 
 // expectations has them by the node of the will. Its lock is a leaf.
@@ -40,13 +40,13 @@ type expectations struct {
 }
 
 // Expect is called before a connection is attached whose client may have a will at a node that was not asked. The connection's
-// messages wait from now on. The caller must call result once. If the connection has got its session, they then wait until that
+// messages wait from now on. The caller must call result once. If the old session has been replaced, they then wait until that
 // will is published, or cannot be had.
-func (w *Wills) Expect(name string, from membership.Node) (result func(attached bool)) {
+func (w *Wills) Expect(name string, from membership.Node) (result func(replaced bool)) {
 	x := &expectation{client: requestedWill{Name: name}, began: time.Now(), end: w.node.ExpectWill(format.ParseSession(name))}
-	return func(attached bool) {
-		if !attached {
-			w.fulfil(x, nil)
+	return func(replaced bool) {
+		if !replaced {
+			w.fulfil(x)
 			return
 		}
 		x.client.Connected = w.table.Clock(time.Now())
@@ -61,11 +61,15 @@ func (w *Wills) Expect(name string, from membership.Node) (result func(attached 
 	}
 }
 
-// fulfil ends an expectation, and publishes its will unless that is nil.
-func (w *Wills) fulfil(x *expectation, will *mqtt.Will) {
-	key := format.ParseSession(x.client.Name)
-	w.followWaiting(key)
-	x.end(will)
+// fulfil ends an expectation, and publishes the wills that the other node has passed.
+func (w *Wills) fulfil(x *expectation, wills ...*mqtt.Will) {
+	w.followWaiting(format.ParseSession(x.client.Name))
+	x.end(wills...)
+}
+
+// patience returns how long an expectation lasts at most, apart from its last request.
+func (w *Wills) patience() time.Duration {
+	return w.node.Config.TakeoverTimeout + w.node.Replication.Failover
 }
 
 // Stopping ends all expectations, also later ones. The node's connections cannot close before.
@@ -90,11 +94,11 @@ func (w *Wills) request(from membership.Node) {
 		list, answers = w.requestAll(from, list)
 		hopeless := w.running.Err() != nil || w.lease.Err() != nil || !answers && !w.mayAnswer(from)
 		list = slices.DeleteFunc(list, func(x *expectation) bool {
-			over := hopeless || time.Since(x.began) >= w.node.Config.TakeoverTimeout+w.node.Replication.Failover
+			over := hopeless || time.Since(x.began) >= w.patience()
 			if over {
 				w.node.Log.Debug("cluster: the last will of a client is on an unreachable node, and is not published",
 					"client_id", format.ParseSession(x.client.Name).ClientID, "node", w.node.NameOf(from))
-				w.fulfil(x, nil)
+				w.fulfil(x)
 			}
 			return over
 		})
@@ -133,12 +137,13 @@ func (w *Wills) requestAll(from membership.Node, list []*expectation) (rest []*e
 				rest = append(rest, x)
 				continue
 			}
-			r := format.Read(value)
-			if will := r.Will(); r.End() == nil {
-				w.fulfil(x, will)
-			} else {
-				w.fulfil(x, nil)
+			var wills []*mqtt.Will
+			for r := format.Read(value); len(r.Rest) > 0; {
+				if will := r.Will(); !r.Bad {
+					wills = append(wills, will)
+				}
 			}
+			w.fulfil(x, wills...)
 		}
 		list = list[len(q.Clients):]
 	}
@@ -181,7 +186,7 @@ type requestedWill struct {
 
 // answer is the answer to call.Wills.
 type answer struct {
-	// Settled has the clients that need wait no longer, by their index in the request. A value is empty, or a will for the
-	// caller to publish (format.AppendWill).
+	// Settled has the clients that need wait no longer, by their index in the request. A value has the wills that the
+	// caller is to publish, if any (format.AppendWill).
 	Settled map[int][]byte `cbor:"1,keyasint,omitempty"`
 }

@@ -242,3 +242,62 @@ func TestTakeover_Crowd(t *testing.T) {
 		}
 	})
 }
+
+// TestTakeover_DisconnectBehindAMessage: the next connection does not discard the packets that wait.
+func TestTakeover_DisconnectBehindAMessage(t *testing.T) {
+	for _, third := range []int{1, 2} {
+		synctest.Test(t, func(t *testing.T) {
+			p := scenario.WithRetainedWill(false)
+			x := startTakeover(t, p)
+			x.Node(3).Kill()
+			scenario.Reconnect(t, x.Node(2), p).Send(&packet.Publish{Topic: "will", QoS: 1, PacketID: 1, Payload: []byte("second")}, &packet.Disconnect{})
+			scenario.Sleep(100 * time.Millisecond)
+			c := scenario.SendConnect(t, x.Node(third), scenario.CleanStart)
+			scenario.Sleep(3 * time.Second)
+			x.Node(3).Start()
+			brokertest.Next[*packet.Connack](c)
+			scenario.Retain(t, c, "will", "online")
+			x.expect("offline", "second", "online")
+		})
+	}
+}
+
+// TestTakeover_AfterOtherSessionsHaveEnded: the record for a recovered will is below that of a later connection, although the epochs of
+// unknown clients have grown meanwhile.
+func TestTakeover_AfterOtherSessionsHaveEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := startTakeover(t, scenario.WithRetainedWill(false))
+		var other *brokertest.Client
+		for range 10 {
+			other = scenario.Reconnect(t, x.Node(3), scenario.Persistent("other"))
+		}
+		other.Send(&packet.Disconnect{HasSessionExpiry: true})
+		scenario.Sleep(10 * time.Second)
+		scenario.Retain(t, scenario.Publisher(x.Nodes, 3), "will", "first")
+		x.Node(3).Kill()
+		scenario.Sleep(time.Minute)
+		c := x.cleanStart(2, scenario.CleanStart)
+		brokertest.Next[*packet.Puback](c)
+		c.Close()
+		scenario.Quiesce()
+		x.Node(3).Start()
+		x.expect("first", "online")
+	})
+}
+
+// TestTakeover_BackAndForth: the client returns to its old node at once, across a cut link. The nodes do not wait for each other.
+func TestTakeover_BackAndForth(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := scenario.WithRetainedWill(false)
+		x := startTakeover(t, p)
+		scenario.CutLink(x.Nodes, 2, 3)
+		synctest.Wait()
+		scenario.Reconnect(t, x.Node(2), p)
+		brokertest.Next[*packet.Disconnect](x.old)
+		began := time.Now()
+		brokertest.Next[*packet.Puback](x.cleanStart(3, p))
+		if d := time.Since(began); d > 2*time.Second {
+			t.Errorf("PUBACK took %v", d)
+		}
+	})
+}

@@ -50,7 +50,7 @@ var errTooMany = errors.New("cluster: too many wills are waiting on this node; t
 
 // Admit returns an error if a new connection with a will must be refused. Called with the table's lock held.
 func (w *Wills) Admit(mountpoint string) error {
-	if len(w.held.queues) > 0 && w.memory.Check(ledger.Mountpoint(mountpoint), heldOverhead) != nil {
+	if len(w.held.queues)+len(w.discards.queue) > 0 && w.memory.Check(ledger.Mountpoint(mountpoint), heldOverhead) != nil {
 		return errTooMany
 	}
 	return nil
@@ -171,7 +171,7 @@ func (w *Wills) Close() {
 func (w *Wills) next(now time.Time) *due {
 	w.table.Lock()
 	defer w.table.Unlock()
-	w.discards.expire(now)
+	w.discards.expire(now.Add(-w.patience() - requestTimeout))
 	return w.held.pop(func(pending *due) bool {
 		age := min(now.Sub(pending.at), now.Sub(w.node.Started()))
 		waits := age < holdLeast || pending.behind && age < holdMost && (!w.members.Current() || w.awaitsCluster(pending)) ||

@@ -1,8 +1,10 @@
 package wills
 
 import (
+	"cmp"
 	"context"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/hook"
@@ -21,50 +23,52 @@ import (
 // answerBytes is the size from which an answer takes no further will.
 const answerBytes = 1 << 20
 
-// discards has the superseded wills of the last holdMost, in case the node of the new connection requests them. They are not in the
-// store: after a restart, the record that supersedes them may be forgotten. Guarded by the table's lock.
+// discards has the superseded wills for as long as the node of the new connection may request them. They are not in the store: after a
+// restart, the record that supersedes them may be forgotten. Guarded by the table's lock.
 type discards struct {
-	byName map[string]*discard
-	queue  []*discard // oldest first; some are no longer in byName
+	byName map[string][]*discard // in the order of the connections
+	queue  []*discard            // oldest first; some are no longer in byName
 }
 
 type discard struct {
 	*due
-	at     time.Time
-	memory *ledger.Hold
 	// passedTo is the connection whose node has got the will in an answer. Only that one may get it again.
 	passedTo gossip.Clock
 }
 
-// discard keeps a superseded will, which b deletes, if there is room. Called with the table's lock held.
+// discard keeps a superseded will, which b deletes. Called with the table's lock held.
 func (w *Wills) discard(pending *due, b *store.Batch) {
-	who, size := ledger.Mountpoint(pending.key.Mountpoint), pending.will.Message.Size()+pending.clientBytes+heldOverhead
 	if pending.will.Volatile || pending.will.Clock == clockOfBackup || pending.will.Clock == clockOfRepair {
 		return
 	}
-	d := &discard{due: &due{key: pending.key, name: pending.name, info: pending.info, will: pending.will, ticket: b.Ticket()},
-		at: time.Now(), memory: w.memory.Hold(who)}
-	if d.memory.Reserve(int64(size)) != nil {
-		return
-	}
+	d := &discard{due: newDue(pending.info, pending.will)}
+	d.ticket, d.memory = b.Ticket(), w.memory.Hold(ledger.Mountpoint(d.key.Mountpoint))
+	d.memory.Charge(int64(d.size())) // Admit limits them
 	if w.discards.byName == nil {
-		w.discards.byName = map[string]*discard{}
+		w.discards.byName = map[string][]*discard{}
 	}
-	w.discards.byName[d.name], w.discards.queue = d, append(w.discards.queue, d)
+	list := append(w.discards.byName[d.name], d)
+	slices.SortStableFunc(list, func(a, b *discard) int { return cmp.Compare(a.will.Clock, b.will.Clock) })
+	w.discards.byName[d.name], w.discards.queue = list, append(w.discards.queue, d)
 }
 
-// expire forgets the wills that no node has requested in time.
-func (d *discards) expire(now time.Time) {
-	for len(d.queue) > 0 && now.Sub(d.queue[0].at) >= holdMost {
-		oldest := d.queue[0]
-		d.queue[0], d.queue = nil, d.queue[1:]
-		oldest.memory.Close()
-		if d.byName[oldest.name] == oldest {
-			delete(d.byName, oldest.name)
-		}
+// remove takes a will from those that can be requested.
+func (s *discards) remove(d *discard) {
+	if s.byName[d.name] = slices.DeleteFunc(s.byName[d.name], func(o *discard) bool { return o == d }); len(s.byName[d.name]) == 0 {
+		delete(s.byName, d.name)
 	}
-	if len(d.queue) == 0 {
-		*d = discards{}
+}
+
+// expire forgets the wills that were discarded before a time.
+func (s *discards) expire(before time.Time) {
+	for len(s.queue) > 0 && s.queue[0].at.Before(before) {
+		oldest := s.queue[0]
+		s.queue[0], s.queue = nil, s.queue[1:]
+		oldest.memory.Close()
+		s.remove(oldest)
+	}
+	if len(s.queue) == 0 {
+		*s = discards{}
 	}
 }
 
@@ -86,8 +90,12 @@ func (w *Wills) Start() {
 		last := list[len(list)-1]
 		c, connected := w.table.Ownership(name), gossip.Clock(last.will.Clock)
 		if c.Node == 0 && c.Stamp.Clock < connected && connected > clockOfRepair && w.node.Registry.Get(last.key) == nil {
+			stamp := gossip.Stamp{Clock: connected, Node: w.node.Self}
+			if c.Stamp.Node != 0 { // of an earlier deletion; the epoch of an unknown key says nothing about this client
+				stamp.Epoch = c.Stamp.Epoch
+			}
 			f := table.Facts{Generation: connected, Cleared: c.Fenced(), Connected: connected, Will: true}
-			w.table.Put(false, table.Session, name, gossip.Stamp{Epoch: c.Stamp.Epoch, Clock: connected, Node: w.node.Self}, f.Append(nil))
+			w.table.Put(false, table.Session, name, stamp, f.Append(nil))
 		}
 	}
 }
@@ -106,20 +114,18 @@ func (w *Wills) serve(ctx context.Context, via membership.Node, data []byte, out
 		})
 	}
 	a, size, pass := answer{Settled: map[int][]byte{}}, 0, via != q.From || !w.reachesAll()
+	mountpoints := map[string]bool{}
 	for i, c := range q.Clients {
 		if size >= answerBytes || ctx.Err() != nil || w.table.Clock(time.Now()).Sub(q.Sent) > local.Patience {
 			break
 		}
-		if will, settled := w.settle(q.From, c, pass); settled {
-			a.Settled[i], size = will, size+len(will)
+		if w.overtaken(q.From, c) {
+			a.Settled[i] = nil
+			continue
 		}
-	}
-	mountpoints := map[string]bool{}
-	for i := range a.Settled {
-		if key := format.ParseSession(q.Clients[i].Name); w.node.WaitingWill(key) != nil {
-			delete(a.Settled, i)
-		} else {
-			mountpoints[key.Mountpoint] = true
+		key := format.ParseSession(c.Name)
+		if wills, settled := w.settle(c, pass); settled && w.node.WaitingWill(key) == nil {
+			a.Settled[i], size, mountpoints[key.Mountpoint] = wills, size+len(wills), true
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, local.Patience)
@@ -127,7 +133,7 @@ func (w *Wills) serve(ctx context.Context, via membership.Node, data []byte, out
 	for mountpoint := range mountpoints {
 		w.awaitPeers(ctx, mountpoint)
 	}
-	if len(a.Settled) > 0 {
+	if len(mountpoints) > 0 {
 		if err := w.node.Commit(&store.Batch{}); err != nil { // a successor of this incarnation must not have the wills
 			return err
 		}
@@ -136,19 +142,21 @@ func (w *Wills) serve(ctx context.Context, via membership.Node, data []byte, out
 	return err
 }
 
-// settle publishes the will of a client that has connected to the node from, or with pass returns it. It returns false if the request
-// has to be repeated.
-func (w *Wills) settle(from membership.Node, q requestedWill, pass bool) (will []byte, settled bool) {
+// overtaken reports whether a client has connected to a node other than from since, and may have published there.
+func (w *Wills) overtaken(from membership.Node, q requestedWill) bool {
+	w.table.Lock()
+	defer w.table.Unlock()
+	c := w.table.Ownership(q.Name)
+	return c.Stamp.Node != from && c.Time() > q.Connected
+}
+
+// settle publishes the wills of a client, or with pass returns them. It returns false if the request has to be repeated.
+func (w *Wills) settle(q requestedWill, pass bool) (wills []byte, settled bool) {
 	key := format.ParseSession(q.Name)
 	attached := w.node.Registry.HasWill(key)
 	w.table.Lock()
-	c := w.table.Ownership(q.Name)
-	switch {
-	case c.Stamp.Node != from && c.Time() > q.Connected: // a third connection may have published
-		w.table.Unlock()
-		return nil, true
-	case attached || w.fenced() || !w.canPublish(key): // the new ownership record ends the old connection
-		w.table.RequestMissing(time.Now())
+	if attached || w.fenced() || !w.canPublish(key) {
+		w.table.RequestMissing(time.Now()) // the new ownership record ends the old connection
 		w.table.Unlock()
 		return nil, false
 	}
@@ -158,26 +166,28 @@ func (w *Wills) settle(from membership.Node, q requestedWill, pass bool) (will [
 	w.table.Unlock()
 	w.Release(q.Name)
 
+	var own []*due
 	w.table.Lock()
-	d := w.discards.byName[q.Name]
-	switch {
-	case d == nil || d.passedTo != 0 && d.passedTo != q.Connected:
-		w.table.Unlock()
-		return nil, true
-	case d.ticket.Held():
+	list := slices.Clone(w.discards.byName[q.Name])
+	if slices.ContainsFunc(list, func(d *discard) bool { return d.ticket.Held() }) { // the deletion must precede the publication
 		w.table.Unlock()
 		return nil, false
-	case pass || d.passedTo != 0:
-		d.passedTo = q.Connected
-		w.table.Unlock()
-		return format.AppendWill(nil, d.will), true
 	}
-	delete(w.discards.byName, q.Name)
-	d.known = q.Connected
+	for _, d := range list {
+		switch {
+		case d.passedTo == 0 && !pass:
+			w.discards.remove(d)
+			d.known, own = q.Connected, append(own, d.due)
+		case d.passedTo == 0 || d.passedTo == q.Connected:
+			d.passedTo, wills = q.Connected, format.AppendWill(wills, d.will)
+		}
+	}
 	w.table.Unlock()
-	var b store.Batch
-	flush := w.publish(time.Now(), d.due, true, &b)
-	b.Submit(w.node.Store, w.node.Committed)
-	flush()
-	return nil, true
+	for _, pending := range own {
+		var b store.Batch
+		flush := w.publish(time.Now(), pending, true, &b)
+		b.Submit(w.node.Store, w.node.Committed)
+		flush()
+	}
+	return wills, true
 }

@@ -80,7 +80,7 @@ type Parts struct {
 	}
 	// WaitingWill and ExpectWill are the methods of conn.Server.
 	WaitingWill func(key mqtt.SessionKey) <-chan struct{}
-	ExpectWill  func(key mqtt.SessionKey) (end func(*mqtt.Will))
+	ExpectWill  func(key mqtt.SessionKey) (end func(...*mqtt.Will))
 	// PublishWill routes a will, see registry.Deps.Publish.
 	PublishWill func(now time.Time, info *hook.Client, w *mqtt.Will, b *store.Batch) (flush func())
 	// Parting, if set, returns what the operator must do before this node leaves, "" = nothing. force is --yes.

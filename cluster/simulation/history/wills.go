@@ -1,6 +1,7 @@
 package history
 
 import (
+	"io"
 	"slices"
 	"time"
 )
@@ -63,18 +64,21 @@ func (f *facts) fate(at int) fate {
 }
 
 // superseded reports whether the client of the will at a place may have got a session without the consent of the will's node.
-// A second fault can then end the will. A session that has migrated from there has its consent.
+// A second fault can then end the will. A session that has migrated from there has its consent. A clean start can take effect
+// although its connection is closed without CONNACK.
 func (f *facts) superseded(at int) bool {
-	w, apart := &f.events[at], false
+	w, apart, ends := &f.events[at], false, false
 	for i, e := range f.events[at:] {
 		switch {
 		case e.Client != w.Client:
 		case e.Kind == Migrated:
 			apart = false
+		case e.Kind == Ended:
+			ends = true
 		case e.Node == w.Node || !f.cut(w.Node, e.Node, at+i):
 		case e.Kind == Opened && !e.Present:
 			return true
-		case e.Kind == Asked && !f.refused(at+i):
+		case e.Kind == Asked && (!f.refused(at+i) || ends && f.answer(at+i).Text == io.EOF.Error()):
 			apart = true
 		}
 	}
@@ -120,13 +124,16 @@ func (f *facts) singleFault(at int) bool {
 }
 
 // refused reports whether the CONNECT at a place in the history was refused.
-func (f *facts) refused(at int) bool {
+func (f *facts) refused(at int) bool { return f.answer(at).Kind == Refused }
+
+// answer returns the Opened or Refused for the CONNECT at a place in the history, or the client's next CONNECT, or the zero Event.
+func (f *facts) answer(at int) Event {
 	for _, e := range f.events[at+1:] {
 		if e.Client == f.events[at].Client && (e.Kind == Refused || e.Kind == Opened || e.Kind == Asked) {
-			return e.Kind == Refused
+			return e
 		}
 	}
-	return false
+	return Event{}
 }
 
 // abandoned reports whether a client has sent CONNECT to a node before a place in the history, and gave up before the answer.
