@@ -72,6 +72,7 @@ func TestTakeover_WillPrecedesCleanStart(t *testing.T) {
 			return x.Node(3).Start
 		},
 		"restarted": func(x takeover) func() {
+			scenario.Sleep(time.Minute) // the coordinator forgets the client
 			x.Node(3).Kill()
 			x.Node(3).Start()
 			x.Together()
