@@ -122,7 +122,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	}
 	c.commands = commands.New(parts, c.sessions, c.spools)
 	links.Addressed, links.Hold, links.Unpublished = c.migrator.Addressed, c.migrator.Hold, c.retained.Unpublished
-	c.wills.TakenOver, c.migrator.FlushWills, c.migrator.DiscardWill = c.sessions.TakenOver, c.wills.Flush, c.wills.Discard
+	c.wills.TakenOver, c.migrator.Wills = c.sessions.TakenOver, c.wills
 	c.migrator.RoutesStale, c.migrator.Opened = c.remote.Stale, c.sessions.Opened()
 	c.recovery.Opened, c.spools.Replicated = c.sessions.Opened(), c.lease.Replicated()
 	c.lease.Uninformed = func() bool { return c.recovery.Learner() && c.sessions.Joining() }

@@ -27,9 +27,12 @@ import (
 // Migrator is this node's part in all migrations. Sessions are named as by format.SessionName. Safe for concurrent
 // use.
 type Migrator struct {
-	// FlushWills is wills.Wills.Flush, and DiscardWill is wills.Wills.Discard. Set before Start.
-	FlushWills  func(client string) bool
-	DiscardWill func(mqtt.SessionKey)
+	// Wills is wills.Wills. Set before Start.
+	Wills interface {
+		AwaitExpected(client string)
+		Flush(client string) bool
+		Discard(mqtt.SessionKey)
+	}
 	// RoutesStale is routes.Remote.Stale. Set before Start.
 	RoutesStale func() bool
 	// Opened is closed when clients can register. Set before Start.

@@ -186,7 +186,7 @@ func (w *worker) surrender(old table.Ownership) {
 		return
 	}
 	m.node.Log.Debug("cluster: a session was replaced on another node; forwarding its messages", "client_id", w.session.key.ClientID)
-	m.DiscardWill(w.session.key)
+	m.Wills.Discard(w.session.key)
 	m.Drain(w.session.name, old.Facts, rec.Subscriptions, func() { w.migrations.Withdraw(w.session.key) })
 	m.node.Router.Barrier(w.session.key.Mountpoint)
 	if m.node.Registry.Tenants.Of(w.session.key.Mountpoint) != nil && w.migrations.Extent(w.session.key).AllBytes > smallQueue {

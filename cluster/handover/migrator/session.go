@@ -274,6 +274,7 @@ func (w *worker) execute(st *step) {
 	case migration.Send:
 		w.send(st)
 	case migration.Disconnect:
+		w.migrator.Wills.AwaitExpected(w.session.name)
 		w.disconnect()
 	case migration.Leave:
 		w.leave(st)
@@ -333,7 +334,7 @@ func (w *worker) send(st *step) {
 			return
 		}
 	case msg.Type == migration.Ready:
-		if !m.FlushWills(w.session.name) || !w.describe(st, &p) {
+		if !m.Wills.Flush(w.session.name) || !w.describe(st, &p) {
 			return
 		}
 		if len(msg.Former) > 0 { // the next owner relays the records of earlier owners with its ownership record
@@ -344,7 +345,7 @@ func (w *worker) send(st *step) {
 			p.Marks = m.table.Marks(nodes...)
 		}
 	case msg.Type == migration.Moved && msg.Node == 0:
-		if !m.FlushWills(w.session.name) {
+		if !m.Wills.Flush(w.session.name) {
 			return
 		}
 		c := m.table.Lookup(w.session.name)

@@ -72,6 +72,8 @@ type registration struct {
 	volatile bool
 	// cut is since when only other nodes reach the owner; zero = that is not so.
 	cut time.Time
+	// delayed is when the owner last said that it waits for a will.
+	delayed time.Time
 	// discarded is set if the client begins a new session without the consent of the owner.
 	discarded bool
 	// bypassed is set if that is because the owner has not answered, see migrator.Wait.Bypass.
@@ -157,6 +159,10 @@ func (s *Sessions) send(x *ownership.Send) {
 
 // admit gets the session for the registration that is next. Called with the table's lock held.
 func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
+	if s.Wills.Expects(reg.name) && !s.Node.Stopped() {
+		s.Node.Go(func() { s.admitAfterWill(reg, a) })
+		return
+	}
 	reg.epoch = a.Epoch
 	c := s.Table.Ownership(reg.name)
 	reg.known, reg.discarded, reg.bypassed, reg.volatile = c.Stamp, false, false, false
@@ -194,6 +200,17 @@ func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 			s.await(reg, w, c.Volatile, a.Latest)
 		}
 	})
+}
+
+// admitAfterWill is admit while the packets of the client's present connection wait for a will.
+func (s *Sessions) admitAfterWill(reg *registration, a *ownership.Admit) {
+	s.Wills.AwaitExpected(reg.name)
+	s.Table.Lock()
+	defer s.Table.Unlock()
+	if c := s.Table.Ownership(reg.name); c.Stamp.Compare(a.Latest) > 0 {
+		a = &ownership.Admit{Epoch: max(a.Epoch, c.Stamp.Epoch+1), Owner: c.Node, Latest: c.Stamp}
+	}
+	s.admit(reg, a)
 }
 
 // arrived continues a registration when its session is here, or cannot be had.
@@ -301,30 +318,6 @@ func (s *Sessions) release(reg *registration, admitted bool) {
 	s.Table.Lock()
 	defer s.Table.Unlock()
 	s.withdrawClaim(reg.name) // behind the ownership record
-	if reg.expectsWill != nil {
-		if done := s.Node.WaitingWill(reg.conn.Info.Key); done != nil {
-			s.Node.Go(func() { s.passTurnAfter(reg, done) })
-			return
-		}
-	}
-	s.passTurn(reg)
-}
-
-// passTurnAfter is passTurn once a connection has had time for the packets that have waited for a will. The next connection would
-// discard them, and its will would be published although they may end with DISCONNECT.
-func (s *Sessions) passTurnAfter(reg *registration, will <-chan struct{}) {
-	select {
-	case <-will:
-		s.Node.Sleep(s.Node.Context, Interval)
-	case <-s.Node.Context.Done():
-	}
-	s.Table.Lock()
-	defer s.Table.Unlock()
-	s.passTurn(reg)
-}
-
-// passTurn lets the next registration of a client begin. Called with the table's lock held.
-func (s *Sessions) passTurn(reg *registration) {
 	var stamp gossip.Stamp
 	if c := s.Table.Ownership(reg.name); c.Node == s.Node.Self {
 		stamp = c.Stamp

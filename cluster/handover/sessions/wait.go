@@ -69,6 +69,7 @@ func (s *Sessions) await(reg *registration, w *migrator.Wait, volatile bool, lat
 			case !discards:
 				err = s.refusal(reg, p)
 			case s.willWaits(reg, p.Owner, willAt != 0):
+				reg.delayed = time.Now()
 			case volatile || s.Recovery.CheckQuorum(p.Owner, !s.Lease.Required()) == nil:
 				w.Bypass(p.Owner, volatile, func() { reg.discarded, reg.bypassed, reg.volatile, reg.willAt = true, true, volatile, willAt })
 			case s.Recovery.Probe(p.Owner) != recovery.Direct:
@@ -117,7 +118,7 @@ func (s *Sessions) willWaits(reg *registration, owner membership.Node, mayHave b
 
 // serveWillWaits handles call.WillWaits. The request is the name of a session.
 func (s *Sessions) serveWillWaits(_ context.Context, _ membership.Node, request []byte, _ io.Writer) error {
-	if s.Node.WaitingWill(format.ParseSession(string(request))) == nil {
+	if name := string(request); s.Node.WaitingWill(format.ParseSession(name)) == nil && !s.Wills.Expects(name) {
 		return errNoWill
 	}
 	return nil
@@ -162,7 +163,7 @@ func (s *Sessions) unreachable(owner membership.Node, remedy string) error {
 
 // lastAnswer returns since when a registration has heard nothing of the owner.
 func (reg *registration) lastAnswer(p migrator.Progress) time.Time {
-	return slices.MaxFunc([]time.Time{reg.began, p.Answered}, time.Time.Compare)
+	return slices.MaxFunc([]time.Time{reg.began, reg.delayed, p.Answered}, time.Time.Compare)
 }
 
 // deadline returns until when a registration waits for an owner before it asks other nodes.

@@ -24,6 +24,8 @@ const (
 	// A request has up to requestClients clients, and ends with the one whose name exceeds requestBytes in total.
 	requestClients = 1000
 	requestBytes   = 256 << 10
+	// resumeWithin is the time that a connection gets for the packets that have waited.
+	resumeWithin = 100 * time.Millisecond
 )
 
 // expectation is a will at an unreachable node, for which the messages of its client's new connection wait.
@@ -31,12 +33,14 @@ type expectation struct {
 	client requestedWill
 	began  time.Time
 	end    func(...*mqtt.Will) // see conn.Server.ExpectWill
+	over   chan struct{}       // closed resumeWithin after the will
 }
 
 // expectations has them by the node of the will. Its lock is a leaf.
 type expectations struct {
 	mu     sync.Mutex
 	byNode map[membership.Node][]*expectation // a node has an entry while its goroutine runs
+	byName map[string]*expectation
 }
 
 // Expect is called before a connection is attached whose client may have a will at a node that was not asked. The connection's
@@ -44,13 +48,17 @@ type expectations struct {
 // will is published, or cannot be had.
 func (w *Wills) Expect(name string, from membership.Node) (result func(replaced bool)) {
 	x := &expectation{client: requestedWill{Name: name}, began: time.Now(), end: w.node.ExpectWill(format.ParseSession(name))}
+	x.over = make(chan struct{})
+	e := &w.expected
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.byName[name] = x
 	return func(replaced bool) {
 		if !replaced {
 			w.fulfil(x)
 			return
 		}
 		x.client.Connected = w.table.Clock(time.Now())
-		e := &w.expected
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		list, runs := e.byNode[from]
@@ -63,8 +71,40 @@ func (w *Wills) Expect(name string, from membership.Node) (result func(replaced 
 
 // fulfil ends an expectation, and publishes the wills that the other node has passed.
 func (w *Wills) fulfil(x *expectation, wills ...*mqtt.Will) {
-	w.followWaiting(format.ParseSession(x.client.Name))
+	name := x.client.Name
+	key := format.ParseSession(name)
+	done := w.node.WaitingWill(key)
+	w.followWaiting(key)
 	x.end(wills...)
+	go func() {
+		if done != nil && w.awaitTurn(done) {
+			w.node.Sleep(w.running, resumeWithin)
+		}
+		e := &w.expected
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		if e.byName[name] == x {
+			delete(e.byName, name)
+		}
+		close(x.over)
+	}()
+}
+
+// Expects reports whether AwaitExpected would wait. The caller may hold the table's lock.
+func (w *Wills) Expects(name string) bool { return w.expectationOf(name) != nil }
+
+// AwaitExpected is called before a connection is taken over. If it waits for a will, AwaitExpected returns when it has had time for the
+// packets behind. A takeover would discard them, and publish the connection's own will although they may end with DISCONNECT.
+func (w *Wills) AwaitExpected(name string) {
+	if x := w.expectationOf(name); x != nil {
+		w.awaitTurn(x.over)
+	}
+}
+
+func (w *Wills) expectationOf(name string) *expectation {
+	w.expected.mu.Lock()
+	defer w.expected.mu.Unlock()
+	return w.expected.byName[name]
 }
 
 // patience returns how long an expectation lasts at most, apart from its last request.

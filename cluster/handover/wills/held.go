@@ -50,7 +50,7 @@ var errTooMany = errors.New("cluster: too many wills are waiting on this node; t
 
 // Admit returns an error if a new connection with a will must be refused. Called with the table's lock held.
 func (w *Wills) Admit(mountpoint string) error {
-	if len(w.held.queues)+len(w.discards.queue) > 0 && w.memory.Check(ledger.Mountpoint(mountpoint), heldOverhead) != nil {
+	if len(w.held.queues)+len(w.discards.byName) > 0 && w.memory.Check(ledger.Mountpoint(mountpoint), heldOverhead) != nil {
 		return errTooMany
 	}
 	return nil
@@ -126,7 +126,9 @@ func (w *Wills) watch(changes []gossip.Change) {
 				pending.superseded = w.superseded(pending)
 			}
 			if c.Now.Present && c.Now.Node == w.node.Self { // a request would be for the will of this connection
-				delete(w.discards.byName, c.Key)
+				for _, d := range slices.Clone(w.discards.byName[c.Key]) {
+					w.discards.remove(d)
+				}
 			}
 		}
 	}
@@ -171,7 +173,7 @@ func (w *Wills) Close() {
 func (w *Wills) next(now time.Time) *due {
 	w.table.Lock()
 	defer w.table.Unlock()
-	w.discards.expire(now.Add(-w.patience() - requestTimeout))
+	w.discards.expire(now)
 	return w.held.pop(func(pending *due) bool {
 		age := min(now.Sub(pending.at), now.Sub(w.node.Started()))
 		waits := age < holdLeast || pending.behind && age < holdMost && (!w.members.Current() || w.awaitsCluster(pending)) ||

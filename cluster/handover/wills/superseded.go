@@ -31,7 +31,8 @@ type discards struct {
 }
 
 type discard struct {
-	*due
+	*due    // nil once it is removed
+	expires time.Time
 	// passedTo is the connection whose node has got the will in an answer. Only that one may get it again.
 	passedTo gossip.Clock
 }
@@ -41,7 +42,7 @@ func (w *Wills) discard(pending *due, b *store.Batch) {
 	if pending.will.Volatile || pending.will.Clock == clockOfBackup || pending.will.Clock == clockOfRepair {
 		return
 	}
-	d := &discard{due: newDue(pending.info, pending.will)}
+	d := &discard{due: newDue(pending.info, pending.will), expires: time.Now().Add(w.patience() + requestTimeout)}
 	d.ticket, d.memory = b.Ticket(), w.memory.Hold(ledger.Mountpoint(d.key.Mountpoint))
 	d.memory.Charge(int64(d.size())) // Admit limits them
 	if w.discards.byName == nil {
@@ -52,20 +53,23 @@ func (w *Wills) discard(pending *due, b *store.Batch) {
 	w.discards.byName[d.name], w.discards.queue = list, append(w.discards.queue, d)
 }
 
-// remove takes a will from those that can be requested.
+// remove forgets a will, unless that has been done.
 func (s *discards) remove(d *discard) {
+	if d.due == nil {
+		return
+	}
 	if s.byName[d.name] = slices.DeleteFunc(s.byName[d.name], func(o *discard) bool { return o == d }); len(s.byName[d.name]) == 0 {
 		delete(s.byName, d.name)
 	}
+	d.memory.Close()
+	d.due = nil
 }
 
-// expire forgets the wills that were discarded before a time.
-func (s *discards) expire(before time.Time) {
-	for len(s.queue) > 0 && s.queue[0].at.Before(before) {
-		oldest := s.queue[0]
-		s.queue[0], s.queue = nil, s.queue[1:]
-		oldest.memory.Close()
-		s.remove(oldest)
+// expire forgets the wills that no node can request any more.
+func (s *discards) expire(now time.Time) {
+	for len(s.queue) > 0 && s.queue[0].expires.Before(now) {
+		s.remove(s.queue[0])
+		s.queue = s.queue[1:]
 	}
 	if len(s.queue) == 0 {
 		*s = discards{}
@@ -176,8 +180,8 @@ func (w *Wills) settle(q requestedWill, pass bool) (wills []byte, settled bool) 
 	for _, d := range list {
 		switch {
 		case d.passedTo == 0 && !pass:
-			w.discards.remove(d)
 			d.known, own = q.Connected, append(own, d.due)
+			w.discards.remove(d)
 		case d.passedTo == 0 || d.passedTo == q.Connected:
 			d.passedTo, wills = q.Connected, format.AppendWill(wills, d.will)
 		}

@@ -96,7 +96,7 @@ const silentAfter = link.Beat * 3 / 2
 func New(n *local.Node, t *table.Table, m *members.Members, calls *call.Calls, l *lease.Lease, backup Backup) *Wills {
 	w := &Wills{node: n, table: t, members: m, calls: calls, lease: l, backup: backup}
 	w.running, w.stop = context.WithCancel(n.Context)
-	w.expected.byNode = map[membership.Node][]*expectation{}
+	w.expected.byNode, w.expected.byName = map[membership.Node][]*expectation{}, map[string]*expectation{}
 	w.memory = n.Registry.Ledger.Pool(ledger.Budget{Name: "held_wills", Resource: ledger.Memory, Limit: func() int64 { return maxHeld }})
 	t.Watch(w.watch)
 	calls.Handle(call.Wills, w.serve)
@@ -227,7 +227,7 @@ func (w *Wills) followWaiting(key mqtt.SessionKey) {
 	})
 }
 
-// awaitTurn waits for a result of local.Node.WaitingWill. It returns false if the node stops.
+// awaitTurn waits for a channel, such as a result of local.Node.WaitingWill. It returns false if the node stops.
 func (w *Wills) awaitTurn(done <-chan struct{}) bool {
 	select {
 	case <-done:
