@@ -172,7 +172,8 @@ func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 		c = table.Ownership{Node: a.Owner}
 	}
 	owner := s.Migrator.Owner(c)
-	if reg.willAt = 0; owner == 0 && c.Will {
+	reg.willAt = 0
+	if owner == 0 && c.Will {
 		reg.willAt = c.Node
 	}
 	switch {

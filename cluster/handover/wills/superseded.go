@@ -58,7 +58,8 @@ func (s *discards) remove(d *discard) {
 	if d.due == nil {
 		return
 	}
-	if s.byName[d.name] = slices.DeleteFunc(s.byName[d.name], func(o *discard) bool { return o == d }); len(s.byName[d.name]) == 0 {
+	s.byName[d.name] = slices.DeleteFunc(s.byName[d.name], func(o *discard) bool { return o == d })
+	if len(s.byName[d.name]) == 0 {
 		delete(s.byName, d.name)
 	}
 	d.memory.Close()
