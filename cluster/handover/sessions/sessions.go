@@ -306,7 +306,8 @@ func (s *Sessions) claim(reg *registration) {
 func (s *Sessions) makeVolatile(name string, connected gossip.Clock) {
 	s.Table.Lock()
 	defer s.Table.Unlock()
-	if c := s.Table.Ownership(name); c.Node == s.Node.Self && c.Connected == connected && !s.TakenOver(name) && !s.Migrator.Left(name) {
+	here, elsewhere := s.TakenOver(name)
+	if c := s.Table.Ownership(name); c.Node == s.Node.Self && c.Connected == connected && !here && !elsewhere && !s.Migrator.Left(name) {
 		s.Table.PutOwnership(name, c.Stamp.Epoch+1, false, &c.Facts)
 	}
 }
@@ -345,8 +346,8 @@ func (s *Sessions) Owner(key mqtt.SessionKey) string {
 }
 
 // TakenOver is wills.Wills.TakenOver.
-func (s *Sessions) TakenOver(name string) bool {
-	return s.registrar.Registering(name) || s.Migrator.Yielding(name)
+func (s *Sessions) TakenOver(name string) (here, elsewhere bool) {
+	return s.registrar.Registering(name), s.Migrator.Yielding(name)
 }
 
 // Will implements registry.Coordinator.

@@ -24,9 +24,9 @@ import (
 
 // Wills publishes the wills of this node's clients. Safe for concurrent use; callers hold no lock unless a method says so.
 type Wills struct {
-	// TakenOver reports whether a new connection of a client is waiting for its session on this node. The old connection's
-	// will must precede it. Called with the table's lock held; set before the node starts.
-	TakenOver func(name string) bool
+	// TakenOver reports whether a new connection of a client, here or at another node, is waiting for the session on this node.
+	// The old connection's will must precede it. Called with the table's lock held; set before the node starts.
+	TakenOver func(name string) (here, elsewhere bool)
 
 	node    *local.Node
 	table   *table.Table
@@ -126,7 +126,7 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 	w.table.Lock()
 	uncertain, superseded := w.assess(pending), w.superseded(pending)
 	admitted := !uncertain && w.canPublish(pending.key)
-	hold := !admitted && !superseded && !will.Volatile && !w.TakenOver(pending.name)
+	hold := !admitted && !superseded && !will.Volatile && !w.awaited(pending)
 	if hold {
 		pending.record, pending.ticket = registry.KeepWill(will, b), b.Ticket()
 		pending.memory = w.memory.Hold(ledger.Mountpoint(pending.key.Mountpoint))
@@ -151,6 +151,13 @@ func (w *Wills) fenced() bool { return w.node.Store.Refuses(false) != nil }
 // canPublish reports whether a will would reach all persistent sessions, and be authorized by current records.
 func (w *Wills) canPublish(key mqtt.SessionKey) bool {
 	return w.lease.Held() && w.node.Admission.Opened() && w.node.Registry.WillReserve.Refuses(key.Mountpoint) == nil
+}
+
+// awaited reports whether a new connection waits for a will. After a halt that has outlasted the lease, the request of another node
+// may be old, and a successor of this node may have published the will. Called with the table's lock held.
+func (w *Wills) awaited(pending *due) bool {
+	here, elsewhere := w.TakenOver(pending.name)
+	return here || elsewhere && (!pending.behind || w.lease.Held())
 }
 
 // reachesAll reports whether all other nodes take messages, and none is silent.

@@ -269,7 +269,7 @@ func (s *snapshot) check(m *membership.Member, run string) error {
 	case !ok:
 		return fmt.Errorf("%w: %s is not a member, or no longer", membership.ErrRemoved, m.ID)
 	case m.Incarnation < r.Highest || m.Incarnation == r.Highest && r.Run != run:
-		return fmt.Errorf("%w: incarnation %d of %s was seen at %s, this is incarnation %d: a second process uses the node's data or a copy of it, or the data is from an old backup", membership.ErrFenced, r.Highest, r.Name, r.Address, m.Incarnation)
+		return fmt.Errorf("%w: incarnation %d of %s was seen at %s, this is incarnation %d: the node has failed over meanwhile, a second process uses its data or a copy of it, or the data is from an old backup", membership.ErrFenced, r.Highest, r.Name, r.Address, m.Incarnation)
 	}
 	return s.book.free(m)
 }

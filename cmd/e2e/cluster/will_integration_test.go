@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
@@ -31,6 +32,8 @@ func TestAcceptance_WillBeforeCleanStart(t *testing.T) {
 			port, args := at(1, "-i", "monitor", "-c")
 			states := e2etest.MosquittoSub(t, port, args...)
 			x.Connect(3, packet.Connect{ClientID: "device", CleanStart: true, Will: &packet.Will{Topic: "state", Payload: []byte("offline"), QoS: 1, Retain: true}})
+			stranded, _ := x.Connect(3, packet.Connect{ClientID: "stranded", CleanStart: true})
+			stranded.Subscribe(mqtt.AtLeastOnce, "state")
 			x.AwaitConverged()
 
 			fault(x, func() {
@@ -44,6 +47,11 @@ func TestAcceptance_WillBeforeCleanStart(t *testing.T) {
 					}
 				}
 			})
+			for p, err := stranded.Receive(); err == nil; p, err = stranded.Receive() {
+				if m, ok := p.(*packet.Publish); ok {
+					t.Errorf("the failed node has delivered %q", m.Payload)
+				}
+			}
 			x.AwaitReplicated()
 			port, args = at(1, "-m", "end")
 			e2etest.MosquittoPub(t, port, args...)
