@@ -3,10 +3,12 @@
 package cluster
 
 import (
+	"fmt"
 	"net"
 	"testing"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
@@ -32,8 +34,6 @@ func TestAcceptance_WillBeforeCleanStart(t *testing.T) {
 			port, args := at(1, "-i", "monitor", "-c")
 			states := e2etest.MosquittoSub(t, port, args...)
 			x.Connect(3, packet.Connect{ClientID: "device", CleanStart: true, Will: &packet.Will{Topic: "state", Payload: []byte("offline"), QoS: 1, Retain: true}})
-			stranded, _ := x.Connect(3, packet.Connect{ClientID: "stranded", CleanStart: true})
-			stranded.Subscribe(mqtt.AtLeastOnce, "state")
 			x.AwaitConverged()
 
 			fault(x, func() {
@@ -47,11 +47,6 @@ func TestAcceptance_WillBeforeCleanStart(t *testing.T) {
 					}
 				}
 			})
-			for p, err := stranded.Receive(); err == nil; p, err = stranded.Receive() {
-				if m, ok := p.(*packet.Publish); ok {
-					t.Errorf("the failed node has delivered %q", m.Payload)
-				}
-			}
 			x.AwaitReplicated()
 			port, args = at(1, "-m", "end")
 			e2etest.MosquittoPub(t, port, args...)
@@ -59,5 +54,41 @@ func TestAcceptance_WillBeforeCleanStart(t *testing.T) {
 				t.Errorf("got %q after the node had returned", got)
 			}
 		})
+	}
+}
+
+// TestAcceptance_WillAfterFreeze: a node that continues after its failover finds closed sockets, and requests for their sessions. Its successor
+// has published these wills, so its remaining clients do not get them.
+func TestAcceptance_WillAfterFreeze(t *testing.T) {
+	x := e2etest.StartReplicated(t)
+	device := func(i int) packet.Connect {
+		return packet.Connect{Version: mqtt.V5, ClientID: fmt.Sprint("device", i), CleanStart: true, HasSessionExpiry: i%2 == 0, SessionExpiry: 60}
+	}
+	var old []*brokertest.Client
+	for i := range 30 {
+		p := device(i)
+		p.Will = &packet.Will{Topic: "state", Payload: []byte(p.ClientID), QoS: mqtt.QoS(i % 3)}
+		c, _ := x.Connect(3, p)
+		old = append(old, c)
+	}
+	stranded, _ := x.Connect(3, packet.Connect{ClientID: "stranded", CleanStart: true})
+	stranded.Subscribe(mqtt.AtLeastOnce, "state")
+	monitor, _ := x.Connect(1, packet.Connect{ClientID: "monitor", CleanStart: true})
+	monitor.Subscribe(mqtt.AtMostOnce, "state")
+	x.AwaitConverged()
+
+	x.Freeze(func() {
+		for i, c := range old {
+			c.Close()
+			brokertest.NewClient(t, x.Dial(2), mqtt.V5).Send(new(device(i)))
+		}
+		for range old {
+			brokertest.Next[*packet.Publish](monitor)
+		}
+	})
+	for p, err := stranded.Receive(); err == nil; p, err = stranded.Receive() {
+		if m, ok := p.(*packet.Publish); ok {
+			t.Errorf("the failed node has published the will of %s", m.Payload)
+		}
 	}
 }
