@@ -246,9 +246,14 @@ func (w *Wills) awaitTurn(done <-chan struct{}) bool {
 
 // Flush is called before a client continues at another node. It publishes the client's held wills and events, and waits until the
 // reachable nodes have all wills of its mountpoint, for local.Patience at most. It also waits for their commit: after a crash, this
-// node would discard the will of a client that has connected elsewhere. It returns false if the node stops before a will of the client
-// has had its turn; the client must then wait for the next incarnation.
+// node would discard the will of a client that has connected elsewhere. It returns false if the node has been replaced, or stops before
+// a will of the client has had its turn; the client must then wait for the next incarnation.
 func (w *Wills) Flush(name string) bool {
+	if now := time.Now(); !w.lease.Held() && now.Sub(w.node.Resumed(now)) < holdMost {
+		if w.node.Commit(&store.Batch{}) != nil { // a successor has taken over during the halt, and has the wills
+			return false
+		}
+	}
 	w.awaitLease(name)
 	w.Release(name)
 	key := format.ParseSession(name)

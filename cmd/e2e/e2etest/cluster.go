@@ -44,6 +44,9 @@ func (x *Cluster) Freeze(f func()) {
 	if err := p.Signal(syscall.SIGSTOP); err != nil {
 		x.T.Fatal(err)
 	}
+	if _, err := syscall.Wait4(p.Pid, nil, syscall.WUNTRACED, nil); err != nil { // its threads stop one by one
+		x.T.Fatal(err)
+	}
 	f()
 	if err := p.Signal(syscall.SIGCONT); err != nil {
 		x.T.Fatal(err)
