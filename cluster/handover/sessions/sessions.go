@@ -288,7 +288,7 @@ func (s *Sessions) claim(reg *registration) {
 	}
 	c.Connected, c.NotPresent, c.User = now, false, n.Owner().Encode()
 	// A connection that is refused after all restores the delayed will of the last one.
-	c.Will = n.Will != nil || c.Will && !n.CleanStart || s.Node.WaitingWill(n.Info.Key) != nil
+	c.Will = n.Will != nil && !n.Will.Volatile || c.Will && !n.CleanStart || s.Node.WaitingWill(n.Info.Key) != nil
 	if n.CleanStart {
 		c.Cleared = now
 	}

@@ -302,3 +302,25 @@ func TestTakeover_BackAndForth(t *testing.T) {
 		}
 	})
 }
+
+// TestTakeover_OldNodeCannotCommit: a node that still answers, but whose store fails, does not let the client continue without its will.
+func TestTakeover_OldNodeCannotCommit(t *testing.T) {
+	for _, disconnected := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			p := scenario.WithRetainedWill(false)
+			x := startTakeover(t, p)
+			scenario.Sleep(time.Minute) // the coordinator forgets the client
+			x.Node(3).LoseQuorum()
+			if disconnected {
+				brokertest.Next[*packet.Disconnect](x.old)
+				scenario.Quiesce()
+			}
+			c := scenario.SendConnect(t, x.Node(2), p)
+			c.Send(&packet.Publish{Topic: "will", QoS: 1, PacketID: 1, Retain: true, Payload: []byte("online")})
+			scenario.Sleep(3 * time.Second)
+			x.Node(3).Kill()
+			x.Node(3).Start()
+			x.expect("offline", "online")
+		})
+	}
+}

@@ -103,9 +103,9 @@ func (h *held) remove(pending *due) {
 	}
 }
 
-// Holds reports whether a will of a client is held, or waits for its tenant's turn. Called with the table's lock held.
+// Holds reports whether a will of a client is held, waits, or is left to the next incarnation. Called with the table's lock held.
 func (w *Wills) Holds(name string) bool {
-	return w.held.byName[name] != nil || w.node.WaitingWill(format.ParseSession(name)) != nil
+	return w.held.byName[name] != nil || w.node.WaitingWill(format.ParseSession(name)) != nil || w.leftToSuccessor(name)
 }
 
 // Held returns the number of clients whose wills are held, or wait for their tenant's turn.

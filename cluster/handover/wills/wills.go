@@ -246,8 +246,8 @@ func (w *Wills) awaitTurn(done <-chan struct{}) bool {
 
 // Flush is called before a client continues at another node. It publishes the client's held wills and events, and waits until the
 // reachable nodes have all wills of its mountpoint, for local.Patience at most. It also waits for their commit: after a crash, this
-// node would discard the will of a client that has connected elsewhere. It returns false if the node has been replaced, or stops before
-// a will of the client has had its turn; the client must then wait for the next incarnation.
+// node would discard the will of a client that has connected elsewhere. It returns false if the store has failed or the node stops
+// before the client's will is published; the client must then wait for the next incarnation.
 func (w *Wills) Flush(name string) bool {
 	if now := time.Now(); !w.lease.Held() && now.Sub(w.node.Resumed(now)) < holdMost {
 		if w.node.Commit(&store.Batch{}) != nil { // a successor has taken over during the halt, and has the wills
@@ -261,18 +261,36 @@ func (w *Wills) Flush(name string) bool {
 		return false
 	}
 	w.node.Registry.Lifecycle.Flush(key, local.Patience)
-	mountpoint := key.Mountpoint
+	w.awaitPublished(key.Mountpoint)
+	if !w.fenced() {
+		return true
+	}
+	w.table.Lock()
+	defer w.table.Unlock()
+	return !w.leftToSuccessor(name)
+}
+
+// leftToSuccessor reports whether the store has failed, and may still have a will of a client. Called with the table's lock held.
+func (w *Wills) leftToSuccessor(name string) bool {
+	if !w.fenced() {
+		return false
+	}
+	c := w.table.Ownership(name)
+	return c.Node == w.node.Self && c.Will
+}
+
+// awaitPublished is the part of Flush that concerns all wills of a mountpoint.
+func (w *Wills) awaitPublished(mountpoint string) {
 	c := w.countsOf(mountpoint)
 	waiting, count := c.waiting.Load(), c.published.Load()
 	if waiting == 0 && count <= c.flushed.Load() {
-		return true
+		return
 	}
 	defer c.flushed.Store(count)
 	ctx, cancel := context.WithTimeout(w.node.Context, local.Patience)
 	defer cancel()
 	w.awaitPeers(ctx, mountpoint)
 	w.node.Committed(w.node.Commit(&store.Batch{}))
-	return true
 }
 
 // awaitPeers waits until the reachable nodes have the messages of a mountpoint that were routed so far, or ctx ends. Just after
@@ -293,7 +311,7 @@ func (w *Wills) awaitPeers(ctx context.Context, mountpoint string) {
 // before a node that starts has its first lease, and with it the subscriptions that were made in its absence.
 func (w *Wills) awaitLease(name string) {
 	w.table.Lock()
-	holds := w.Holds(name)
+	holds := w.Holds(name) && !w.fenced()
 	w.table.Unlock()
 	if holds {
 		ctx, cancel := context.WithTimeout(w.node.Context, local.Patience)
