@@ -67,12 +67,15 @@ func (f *facts) fate(at int) fate {
 // A second fault can then end the will. A session that has migrated from there has its consent. A clean start can take effect
 // although its connection is closed without CONNACK.
 func (f *facts) superseded(at int) bool {
-	w, apart, ends := &f.events[at], false, false
+	w, apart, ends, connections := &f.events[at], false, false, 0
 	for i, e := range f.events[at:] {
+		if e.Client == w.Client && e.Kind == Opened {
+			connections++
+		}
 		switch {
 		case e.Client != w.Client:
 		case e.Kind == Migrated:
-			apart = false
+			apart = apart && connections > 1 // that is a later session
 		case e.Kind == Ended:
 			ends = true
 		case e.Node == w.Node || !f.cut(w.Node, e.Node, at+i):
