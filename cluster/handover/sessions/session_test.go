@@ -270,6 +270,7 @@ func willOfKilledNode(t *testing.T, x *clustertest.Nodes) {
 	x.Node(3).Kill()
 	brokertest.Eventually(t, func() bool { return x.Node(2).Cluster.Links() == 1 })
 	x.Node(2).Connect(packet.Connect{ClientID: "moves", CleanStart: true})
+	scenario.Quiesce() // node 2 asks for the will once, and does not wait for a node without replicas
 	x.Node(3).Start()
 	if m := watcher.Take(); m.Topic != "will/dies" {
 		t.Errorf("got %s", m.Topic)
