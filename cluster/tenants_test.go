@@ -574,6 +574,42 @@ func TestTenants_NextConnectionFollowsAWaitingWill(t *testing.T) {
 	}
 }
 
+// TestTenants_WillBeforeCleanStart: two tenants have a client with the same identifier at a node that fails. Each gets its own will, ahead of
+// the message of its clean start at another node.
+func TestTenants_WillBeforeCleanStart(t *testing.T) {
+	for _, crash := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			x, acme, beta := twoTenantsOn(t, 3, clustertest.Options{Failover: 3 * scenario.FailoverAfter, FailoverAfter: scenario.FailoverAfter})
+			scenario.Sleep(scenario.FailoverAfter)
+			tenants := map[string]tenantPair{"acme": acme, "beta": beta}
+			for name := range tenants {
+				x.Node(3).Connect(packet.Connect{ClientID: name + "-device", CleanStart: true, Will: &packet.Will{Topic: "a", QoS: 1, Payload: []byte(name + " offline")}})
+			}
+			scenario.Converge(x)
+			if crash {
+				x.Node(3).Kill()
+			} else {
+				scenario.CutLink(x, 2, 3)
+			}
+			synctest.Wait()
+			for name := range tenants {
+				c := scenario.Reconnect(t, x.Node(2), packet.Connect{ClientID: name + "-device", CleanStart: true})
+				c.Send(&packet.Publish{Topic: "a", QoS: 1, PacketID: 1, Payload: []byte(name + " online")})
+			}
+			scenario.Quiesce()
+			if crash {
+				x.Node(3).Start()
+			}
+			for name, p := range tenants {
+				if got, want := scenario.ReceiveAll(t, p.sub), []string{name + " offline", name + " online"}; !slices.Equal(got, want) {
+					t.Errorf("crash %t: got %q, want %q", crash, got, want)
+				}
+			}
+			x.Heal()
+		})
+	}
+}
+
 // limitTenantMemory gives the pool tenant_memory of a node 1 MB, and charges so many bytes to acme.
 func limitTenantMemory(n *clustertest.Node, charge int64) {
 	n.Ledger.Pool(ledger.Budget{Name: "tenant_memory", Resource: ledger.Memory, Separate: true, Limit: func() int64 { return 1 << 20 }}).
