@@ -131,7 +131,7 @@ type Route struct {
 }
 
 // AddRoute adds or replaces a route to another node. It reports whether members of a share group have begun to take messages there.
-// Calls of AddRoute and RemoveRoute must not overlap.
+// It keeps the strings of x only for a share group. Calls of AddRoute and RemoveRoute must not overlap.
 func (r *Router) AddRoute(peer Subscriber, x Route) (began bool) {
 	o := subtrie.Options{ID: x.Online + x.Subscriptions, QoS: x.QoS, Flags: subtrie.Remote | subtrie.RetainAsPublished}
 	if x.Persistent {

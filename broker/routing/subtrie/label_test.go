@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"unsafe"
+	"weak"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 )
@@ -12,15 +14,15 @@ import (
 // TestNode_Label stores labels of all lengths around the longest that fits into a node, while the
 // garbage collector runs.
 func TestNode_Label(t *testing.T) {
-	const copies = 1000
-	text := func(i int) string { return strings.Repeat(string(rune('a'+i%26)), i%(2*shortLen)) }
-	nodes := make([]*node[*int], copies*2*shortLen)
+	const each = 300
+	text := func(i int) string { return strings.Repeat(string(rune('a'+i%26)), i%(2*inlineLen)) }
+	nodes := make([]*node[*int], each*2*inlineLen)
 	for i := range nodes {
-		nodes[i] = newNode[*int](strings.Clone(text(i)))
+		nodes[i] = newNode[*int](strings.Clone(text(i)), i < len(nodes)/2)
 	}
 	runtime.GC()
 	for i := range nodes { // takes what was given back
-		_ = strings.Repeat("#", i%(2*shortLen))
+		_ = strings.Repeat("#", i%(2*inlineLen))
 	}
 	for i, n := range nodes {
 		if got, want := n.label(), text(i); got != want {
@@ -80,6 +82,24 @@ func TestRemove_KeepsNoPrefixes(t *testing.T) {
 		}
 		if kept := heap() - before; kept > 3*length+100<<10 || trie.Len() != filters {
 			t.Errorf("%s: %d filters of %d bytes keep %d", order, trie.Len(), length, kept)
+		}
+	}
+}
+
+// TestPut_Remote: a route refers to no memory of its caller, also after its node was split.
+func TestPut_Remote(t *testing.T) {
+	trie, names := New[int](), []string{}
+	var freed []weak.Pointer[byte]
+	for length := range 2 * inlineLen {
+		name := strings.Repeat("m", 20) + fmt.Sprint(length/4, "/+/a/b/c/d/e/+/", strings.Repeat("x", length))
+		key := name + strings.Repeat(" ", 4096)
+		trie.Put(key[:20], mqtt.Share{Filter: key[20:len(name)]}, Options{Flags: Remote}, 1)
+		names, freed = append(names, name), append(freed, weak.Make(unsafe.StringData(key)))
+	}
+	runtime.GC()
+	for i, name := range names {
+		if _, had := trie.Get(name[:20], mqtt.Share{Filter: name[20:]}, 1); !had || freed[i].Value() != nil {
+			t.Errorf("%s: found %v, freed %v", name, had, freed[i].Value() == nil)
 		}
 	}
 }

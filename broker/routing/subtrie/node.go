@@ -7,7 +7,7 @@ import (
 )
 
 // node is a part of the filters: one or more levels after those of its parent. Its label never
-// changes. It has 32 bytes.
+// changes. It has 32 bytes, unless it is an extendedNode.
 //
 //	text    the label (label.go): levels joined by "/"; "+" is a wildcard, and "#" too
 //	        if it is the last of several levels
@@ -95,9 +95,9 @@ func (n *node[S]) bytes() int64 {
 	return size
 }
 
-// leaf returns a new node without content.
-func (t *Trie[S]) leaf(label string) *node[S] {
-	n := newNode[S](label)
+// leaf is newNode, and counts the memory.
+func (t *Trie[S]) leaf(label string, copies bool) *node[S] {
+	n := newNode[S](label, copies)
 	t.mem += n.bytes()
 	return n
 }
@@ -139,13 +139,13 @@ func (n *node[S]) child(first string, hash uint64) *slot[S] {
 	return b.kids.Load().find(hash, first, false)
 }
 
-// place returns the subscriptions of a filter below n, and creates the nodes for them.
-func (t *Trie[S]) place(n *node[S], filter string) *atomic.Pointer[subs[S]] {
+// place returns the subscriptions of a filter below n, and creates the nodes for them. With copies, these do not refer to the filter.
+func (t *Trie[S]) place(n *node[S], filter string, copies bool) *atomic.Pointer[subs[S]] {
 	for filter != "#" {
 		first := firstLevel(filter)
 		at := n.child(first, t.hash(first))
 		if at == nil {
-			c := t.leaf(filter)
+			c := t.leaf(filter, copies)
 			t.attach(n, c)
 			return &c.subs
 		}
@@ -169,24 +169,18 @@ func (t *Trie[S]) split(c *node[S], k int) *node[S] {
 	t.mem -= c.bytes()
 	label := c.label()
 	head, tail := label[:k], label[k+1:]
-	if k > shortLen { // short labels are copied anyway
-		head = strings.Clone(head)
-	}
-	top := t.leaf(head)
+	top := t.leaf(head, true)
 	if tail == "#" {
 		t.below(top).hash.Store(c.subs.Load())
 		return top
 	}
-	if len(tail) > shortLen && c.subs.Load() == nil {
-		tail = strings.Clone(tail)
-	}
-	t.attach(top, t.relabel(c, tail))
+	t.attach(top, t.relabel(c, tail, c.inline() || c.subs.Load() == nil))
 	return top
 }
 
 // relabel returns a node with the content of c and another label.
-func (t *Trie[S]) relabel(c *node[S], label string) *node[S] {
-	n := t.leaf(label)
+func (t *Trie[S]) relabel(c *node[S], label string, copies bool) *node[S] {
+	n := t.leaf(label, copies)
 	n.branch.Store(c.branch.Load())
 	n.subs.Store(c.subs.Load())
 	return n
@@ -251,9 +245,9 @@ func (t *Trie[S]) removeEmpty() {
 		case i == 0:
 			return
 		case only == nil || len(n.label())+1+len(label) > mergeLen:
-			if i == len(t.steps)-1 && len(n.label()) > shortLen {
+			if i == len(t.steps)-1 && !n.inline() {
 				t.mem -= n.bytes()
-				t.steps[i].at.setNode(t.relabel(n, strings.Clone(n.label())))
+				t.steps[i].at.setNode(t.relabel(n, n.label(), true))
 			}
 			if only == nil { // otherwise its parent may merge with it
 				return
@@ -267,7 +261,7 @@ func (t *Trie[S]) removeEmpty() {
 			if kids := b.kids.Load(); kids != nil {
 				t.mem -= kids.bytes()
 			}
-			t.steps[i].at.setNode(t.relabel(only, n.label()+"/"+label))
+			t.steps[i].at.setNode(t.relabel(only, n.label()+"/"+label, false))
 			return
 		}
 	}

@@ -34,7 +34,7 @@ func (t *Trie[S]) countPattern(mountpoint, filter string, by int) {
 	counts := t.patterns[mountpoint]
 	if counts == nil {
 		counts = map[string]int{}
-		t.patterns[mountpoint] = counts
+		t.patterns[strings.Clone(mountpoint)] = counts
 	}
 	counts[pattern] += by
 	if counts[pattern] == 0 {

@@ -21,7 +21,7 @@ func TestTable_Collisions(t *testing.T) {
 		nodes := make([]*node[int], 100)
 		w := tables[int]{&mem, func(n *node[int]) uint64 { return hash(slices.Index(nodes, n)) }}
 		for i := range nodes {
-			nodes[i] = newNode[int](fmt.Sprint(i))
+			nodes[i] = newNode[int](fmt.Sprint(i), false)
 		}
 		for i, n := range nodes {
 			if root.Load().find(hash(i), n.label(), false) != nil {

@@ -41,11 +41,12 @@ func (t *Trie[S]) Insert(mountpoint string, sub mqtt.Subscription, s S) (isNew b
 	return t.Put(mountpoint, mqtt.Share{Name: sub.ShareName, Filter: sub.Filter}, OptionsOf(sub), s)
 }
 
-// Put is Insert with options that no client can request. A share without a name is a plain filter.
+// Put is Insert with options that no client can request. A share without a name is a plain filter. A plain subscription with
+// the flag Remote keeps neither the mountpoint nor the filter in memory, only a copy of the levels that are new.
 func (t *Trie[S]) Put(mountpoint string, of mqtt.Share, o Options, s S) (isNew bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	isNew = t.put(t.place(t.root(mountpoint), of.Filter), of, Match[S]{s, o})
+	isNew = t.put(t.place(t.root(mountpoint), of.Filter, o.Flags&Remote != 0), of, Match[S]{s, o})
 	if isNew {
 		t.count.Add(1)
 		t.countPattern(mountpoint, of.Filter, 1)
@@ -122,7 +123,7 @@ func (t *Trie[S]) root(mountpoint string) *node[S] {
 	if at := t.mount(mountpoint); at != nil {
 		return at.node()
 	}
-	n := t.leaf(mountpoint)
+	n := t.leaf(mountpoint, true)
 	t.roots().add(&t.mounts, n)
 	return n
 }

@@ -111,9 +111,12 @@ func (r *Remote) update(n membership.Node, key string) {
 
 // set gives the router the combination of a persistent route v and a live one.
 func (r *Remote) set(p *peer.Peer, key string, v, live route) {
-	x, ok := parseKey(strings.Clone(key)) // see gossip.Memory
+	x, ok := parseKey(key)
 	if p == nil || !ok {
 		return
+	}
+	if x.Of.Name != "" {
+		x, _ = parseKey(strings.Clone(key)) // see gossip.Memory
 	}
 	x.Persistent = v.present
 	if live.present {
