@@ -3,7 +3,6 @@ package cluster
 import (
 	"time"
 
-	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip/routes"
 	"github.com/lunemq/lunemq/cluster/handover/wills"
@@ -41,9 +40,9 @@ func prepareNewMember(st store.Store, made time.Time, b *store.Batch) (deleted i
 		return true
 	})
 	if err == nil {
-		err = st.Retained(func(m *mqtt.Message) bool {
-			if m.Mountpoint == store.InternalMountpoint && !store.IsRestored(m.Topic) {
-				b.DropRecord(m.Topic)
+		err = st.Records("", func(name string, _ []byte) bool {
+			if !store.IsRestored(name) {
+				b.DropRecord(name)
 			}
 			return true
 		})

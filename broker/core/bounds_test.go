@@ -74,12 +74,10 @@ func TestDisk_Fast(t *testing.T) {
 	}
 }
 
-// ofClients calls f for the retained messages of a store that are not the broker's own records.
+// ofClients calls f for the retained messages of a store.
 func ofClients(s store.Reader, f func(*mqtt.Message)) error {
 	return s.Retained(func(m *mqtt.Message) bool {
-		if m.Mountpoint != store.InternalMountpoint {
-			f(m)
-		}
+		f(m)
 		return true
 	})
 }

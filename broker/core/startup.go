@@ -227,11 +227,9 @@ func (s *startup) load() error {
 	}
 	if err == nil {
 		err = s.broker.Store.Retained(func(m *mqtt.Message) bool {
-			if m.Mountpoint != store.InternalMountpoint {
-				m = new(*m) // its strings may be parts of one that also has the names of its owner
-				m.Topic, m.Publisher.ClientID = strings.Clone(m.Topic), strings.Clone(m.Publisher.ClientID)
-				s.broker.Router.Retained().Put(m)
-			}
+			m = new(*m) // its strings may be parts of one that also has the names of its owner
+			m.Topic, m.Publisher.ClientID = strings.Clone(m.Topic), strings.Clone(m.Publisher.ClientID)
+			s.broker.Router.Retained().Put(m)
 			inner = s.cause()
 			return inner == nil
 		})

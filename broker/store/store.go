@@ -357,7 +357,7 @@ type Reader interface {
 	// ascending order, until f returns false. Then it returns the inbound QoS 2 identifiers
 	// in no order.
 	Queue(key mqtt.SessionKey, after uint64, f func(Entry) bool) (inbound []uint16, err error)
-	// Retained calls f for each retained message until f returns false.
+	// Retained calls f for each retained message until f returns false. It omits records, which cost it nothing.
 	Retained(f func(*mqtt.Message) bool) error
 	// Records calls f for each record of the broker itself that has a name with this prefix, until f
 	// returns false. See Batch.PutRecord. It costs nothing for other records and retained messages.

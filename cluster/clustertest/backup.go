@@ -32,6 +32,9 @@ func (n *Node) Backup() *Backup {
 	}), n.Store.Retained(func(m *mqtt.Message) bool {
 		x.content.Add(store.Op{Kind: store.PutRetained, Message: m})
 		return true
+	}), n.Store.Records("", func(name string, value []byte) bool {
+		x.content.PutRecord(name, value)
+		return true
 	}))
 	if err != nil {
 		n.nodes.t.Fatal(err)

@@ -112,9 +112,9 @@ func hasClientData(dir string) (used bool, err error) {
 	err = errors.Join(st.Sessions(func(s *store.Session) bool {
 		used = used || !store.IsHandoffQueue(s.Key)
 		return !used
-	}), st.Retained(func(m *mqtt.Message) bool {
-		used = used || m.Mountpoint != store.InternalMountpoint
-		return !used
+	}), st.Retained(func(*mqtt.Message) bool {
+		used = true
+		return false
 	}))
 	return used, errors.Join(err, st.Close())
 }

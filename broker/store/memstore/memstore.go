@@ -276,6 +276,11 @@ func (s *Store) Queue(key mqtt.SessionKey, after uint64, f func(store.Entry) boo
 
 // Retained implements store.Reader.
 func (s *Store) Retained(f func(*mqtt.Message) bool) error {
+	return s.eachRetained(func(m *mqtt.Message) bool { return m.Mountpoint == store.InternalMountpoint || f(m) })
+}
+
+// eachRetained is Retained with the records.
+func (s *Store) eachRetained(f func(*mqtt.Message) bool) error {
 	s.mu.Lock()
 	all := slices.Collect(maps.Values(s.retained))
 	s.mu.Unlock()
@@ -289,7 +294,7 @@ func (s *Store) Retained(f func(*mqtt.Message) bool) error {
 
 // Records implements store.Reader.
 func (s *Store) Records(prefix string, f func(name string, value []byte) bool) error {
-	return s.Retained(func(m *mqtt.Message) bool {
+	return s.eachRetained(func(m *mqtt.Message) bool {
 		return m.Mountpoint != store.InternalMountpoint || !strings.HasPrefix(m.Topic, prefix) || f(m.Topic, m.Payload)
 	})
 }

@@ -121,12 +121,13 @@ func (s *files) Verify(ctx context.Context) (x Content, err error) {
 		})
 	}
 	if err == nil {
-		err = s.Retained(func(m *mqtt.Message) bool {
-			if m.Mountpoint != store.InternalMountpoint {
-				x.Retained++
-			}
+		err = s.Retained(func(*mqtt.Message) bool {
+			x.Retained++
 			return ctx.Err() == nil
 		})
+	}
+	if err == nil {
+		err = s.Records("", func(string, []byte) bool { return ctx.Err() == nil })
 	}
 	return x, errors.Join(err, ctx.Err())
 }

@@ -39,22 +39,36 @@ func (s *files) withDB(f func() error) error {
 
 // scan calls f with each record of a tag, until f returns false.
 func (s *files) scan(r pebble.Reader, prefix []byte, f func(key, value []byte) (bool, error)) error {
-	it, err := r.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: after(prefix)})
+	return scanSpans(r, []span{{prefix, after(prefix)}}, f)
+}
+
+// span is the keys in [from, below).
+type span struct{ from, below []byte }
+
+// scanSpans calls f with each record in spans, until f returns false.
+func scanSpans(r pebble.Reader, spans []span, f func(key, value []byte) (bool, error)) error {
+	it, err := r.NewIter(&pebble.IterOptions{LowerBound: spans[0].from, UpperBound: spans[len(spans)-1].below})
 	if err != nil {
 		return err
 	}
 	defer it.Close()
-	for ok := it.First(); ok; ok = it.Next() {
-		v, err := it.ValueAndErr()
-		if err != nil {
-			return err
+	for _, x := range spans {
+		it.SetBounds(x.from, x.below)
+		for ok := it.First(); ok; ok = it.Next() {
+			v, err := it.ValueAndErr()
+			if err != nil {
+				return err
+			}
+			more, err := f(it.Key(), v)
+			if err != nil || !more {
+				return err
+			}
 		}
-		more, err := f(it.Key(), v)
-		if err != nil || !more {
+		if err := it.Error(); err != nil {
 			return err
 		}
 	}
-	return it.Error()
+	return nil
 }
 
 // Sessions implements store.Reader. It reads a snapshot from the time of the call. f may call other
@@ -80,21 +94,26 @@ func (s *files) Sessions(f func(*store.Session) bool) error {
 
 // Retained implements store.Reader. It reads a snapshot from the time of the call.
 func (s *files) Retained(f func(*mqtt.Message) bool) error {
-	return s.retained([]byte{tagRetained}, f)
+	all, records := []byte{tagRetained}, recordKeyPrefix("")
+	return s.retained(f, span{all, records}, span{after(records), after(all)})
 }
 
 // Records implements store.Reader. It reads a snapshot from the time of the call.
 func (s *files) Records(prefix string, f func(name string, value []byte) bool) error {
-	return s.retained(appendName(nil, tagRetained, mqtt.SessionKey{Mountpoint: store.InternalMountpoint, ClientID: prefix}),
-		func(m *mqtt.Message) bool { return f(m.Topic, m.Payload) })
+	keys := recordKeyPrefix(prefix)
+	return s.retained(func(m *mqtt.Message) bool { return f(m.Topic, m.Payload) }, span{keys, after(keys)})
 }
 
-// retained calls f for the retained messages with keys that begin with prefix.
-func (s *files) retained(prefix []byte, f func(*mqtt.Message) bool) error {
+func recordKeyPrefix(name string) []byte {
+	return appendName(nil, tagRetained, mqtt.SessionKey{Mountpoint: store.InternalMountpoint, ClientID: name})
+}
+
+// retained calls f for the retained messages or records in spans.
+func (s *files) retained(f func(*mqtt.Message) bool, spans ...span) error {
 	return s.withDB(func() error {
 		snap := s.db.NewSnapshot()
 		defer snap.Close()
-		return s.scan(snap, prefix, func(k, v []byte) (bool, error) {
+		return scanSpans(snap, spans, func(k, v []byte) (bool, error) {
 			d := view(v)
 			mid, m := d.retained()
 			if err := d.end(); err != nil {

@@ -351,7 +351,11 @@ func records(x *fixture) {
 	for _, name := range []string{"a", "b", "b\xff", "b\xff\xff1", "b\xff\xff2", "c"} {
 		b.PutRecord(name, []byte("of "+name))
 	}
-	x.do(append(b.Ops, retained(store.PutRetained, message("b")))...)
+	around := []string{"", "four", "longer"} // their keys are before and behind those of the records
+	for _, mountpoint := range around {
+		b.Add(retained(store.PutRetained, &mqtt.Message{Mountpoint: mountpoint, Topic: "b", Payload: []byte("x"), Retain: true}))
+	}
+	x.do(b.Ops...)
 	x.acrossReopen(func() {
 		for prefix, want := range map[string]int{"": 6, "b": 4, "b\xff": 3, "b\xff\xff": 2, "d": 0} {
 			n := 0
@@ -363,6 +367,12 @@ func records(x *fixture) {
 			}); err != nil || n != want {
 				x.Fatalf("%d records begin with %q, want %d; %v", n, prefix, want, err)
 			}
+		}
+		var mountpoints []string
+		err := x.s.Retained(func(m *mqtt.Message) bool { mountpoints = append(mountpoints, m.Mountpoint); return true })
+		slices.Sort(mountpoints)
+		if err != nil || !slices.Equal(mountpoints, around) {
+			x.Fatalf("retained messages are in %q, want %q; %v", mountpoints, around, err)
 		}
 	})
 }

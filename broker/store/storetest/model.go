@@ -135,6 +135,12 @@ func Show(s store.Store) (all []string, err error) {
 		all = append(all, "Load: "+Diff(loaded, all))
 	}
 	err = s.Retained(func(m *mqtt.Message) bool { all = append(all, showMessage(m)); return true })
+	if err == nil {
+		err = s.Records("", func(name string, value []byte) bool {
+			all = append(all, fmt.Sprintf("record %q %q", name, value))
+			return true
+		})
+	}
 	slices.Sort(all)
 	return all, err
 }
@@ -343,7 +349,9 @@ func (x *fixture) clean() bool {
 	var ops []store.Op
 	x.s.Sessions(func(r *store.Session) bool { ops = append(ops, drop(r.Key)); return true })
 	x.s.Retained(func(m *mqtt.Message) bool { ops = append(ops, retained(store.DropRetained, m)); return true })
-	x.do(ops...)
+	var records store.Batch
+	x.s.Records("", func(name string, _ []byte) bool { records.DropRecord(name); return true })
+	x.do(append(ops, records.Ops...)...)
 	all, err := Show(x.s)
 	if err != nil || len(all) > 0 {
 		x.Fatalf("not empty: %v, %v", all, err)

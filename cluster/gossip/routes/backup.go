@@ -79,7 +79,7 @@ func MarkBackup(st store.Reader, made time.Time, b *store.Batch) error {
 	}
 	return st.Retained(func(m *mqtt.Message) bool {
 		p := place{m.Mountpoint, m.Topic}
-		if m.Mountpoint == store.InternalMountpoint || p.local() {
+		if p.local() {
 			return true
 		}
 		stamp := x.entries[p].Stamp

@@ -288,13 +288,6 @@ func (r *Store) finish(p *proposal, err error) {
 	r.mu.Unlock()
 }
 
-// Retained implements store.Reader. It leaves out the mark of the replica.
-func (r *Store) Retained(f func(*mqtt.Message) bool) error {
-	return r.Store.Retained(func(m *mqtt.Message) bool {
-		return m.Mountpoint == store.InternalMountpoint && m.Topic == markName || f(m)
-	})
-}
-
 // Records implements store.Reader. It leaves out the mark of the replica.
 func (r *Store) Records(prefix string, f func(string, []byte) bool) error {
 	return r.Store.Records(prefix, func(name string, value []byte) bool { return name == markName || f(name, value) })

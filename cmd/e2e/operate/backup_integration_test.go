@@ -179,11 +179,10 @@ func (s *deployment) contents(dir string) (list []string) {
 			err = errors.Join(err, failed)
 		}
 		return errors.Join(err, st.Retained(func(m *mqtt.Message) bool {
-			what := "retained message " + m.Mountpoint
-			if m.Mountpoint == store.InternalMountpoint {
-				what = "record"
-			}
-			list = append(list, fmt.Sprintf("%s %q %q", what, m.Topic, m.Payload))
+			list = append(list, fmt.Sprintf("retained message %s %q %q", m.Mountpoint, m.Topic, m.Payload))
+			return true
+		}), st.Records("", func(name string, value []byte) bool {
+			list = append(list, fmt.Sprintf("record %q %q", name, value))
 			return true
 		}))
 	})
