@@ -13,7 +13,7 @@ require (
 	github.com/bradfitz/gomemcache v0.0.0-20260422231931-4d751bb6e37c // memcached for Lua scripts, by the author of memcached
 	github.com/bufbuild/protocompile v0.14.1 // compiles .proto files for Lua scripts, without protoc
 	github.com/cenkalti/backoff/v7 v7.1.5 // pauses between retries
-	github.com/cespare/xxhash/v2 v2.3.0 // a fast hash that is the same on all nodes, for the strategies of share groups
+	github.com/cespare/xxhash/v2 v2.3.0 // a fast hash that is the same on all nodes, for the strategies of share groups and the sums of gossip
 	github.com/chromedp/cdproto v0.162.8 // tests only: the protocol of Chromium's developer tools
 	github.com/chromedp/chromedp v0.25.0 // tests only: drives Chromium to look at the web page
 	github.com/cockroachdb/pebble/v2 v2.1.7 // the store of sessions and messages: synced group commits, range deletion, snapshots, all in Go

@@ -11,11 +11,12 @@ import (
 //	flags 1 | kind 1 | number - first | length of the key | length of the value, or its index in large |
 //	key | [value] | [epoch, clock 8, [node 8]]
 type chunk struct {
-	log   *memoryLog
-	start place // of data[0]
-	first Seq
-	data  []byte
-	large [][]byte // values of more than MaxCopied bytes
+	log    *memoryLog
+	start  place // of data[0]
+	first  Seq
+	data   []byte
+	erased int      // bytes of the holes in data
+	large  [][]byte // values of more than MaxCopied bytes
 	// stops has the offset of a record in each part of data, or 0, so that a search need not begin with the first.
 	stops [chunkSize / stopEvery]uint16
 }
@@ -99,10 +100,13 @@ func (c *chunk) decode(at int, r *Record) (next int) {
 	return at
 }
 
+// live returns the bytes of the records that are not erased.
+func (c *chunk) live() int { return len(c.data) - c.erased }
+
 // erase marks the record at an offset as removed.
 func (c *chunk) erase(at int) {
 	c.data[at] |= flagErased
-	c.log.erased += c.decode(at, new(Record)) - at
+	c.erased += c.decode(at, new(Record)) - at
 	if c.data[at]&flagLarge != 0 {
 		_, _, i, _ := c.header(at)
 		c.large[i] = nil

@@ -3,7 +3,7 @@ package gossip
 import "iter"
 
 // index finds the places of records by the hashes of their keys. It has no pointers and no keys, so a record costs it about
-// 12 bytes and the garbage collector nothing. Shards grow one at a time, which keeps the pauses short.
+// 10 bytes and the garbage collector nothing. Shards grow one at a time, which keeps the pauses short.
 type index [256]shard
 
 // shard is a hash table with linear probing. A slot has the upper bits of a hash and a place, or is 0.
@@ -46,10 +46,10 @@ func (s *shard) seek(hash, slot uint64) int {
 	return i
 }
 
-// resize leaves two fifths of the slots empty.
+// resize leaves two sevenths of the slots empty.
 func (s *shard) resize() {
 	old := s.slots
-	s.slots = make([]uint64, max(minSlots, s.used*5/3))
+	s.slots = make([]uint64, max(minSlots, s.used*7/5))
 	for _, slot := range old {
 		if slot != 0 {
 			s.slots[s.seek(slot, 0)] = slot

@@ -19,14 +19,27 @@ type Memory struct {
 }
 
 // memoryLog holds the records in the order of their numbers. A replaced or removed record leaves a
-// hole. Holes are closed when they are more than a quarter.
+// hole. The holes of a chunk are closed when they are a third of it.
 type memoryLog struct {
-	name         Log
-	marks        Marks
-	chunks       []*chunk
-	size, erased int  // bytes in the chunks, and in their holes
-	last         Seq  // of the record that was added last
-	unsorted     bool // a log that is sent again has added older records, which After has to sort
+	name     Log
+	marks    Marks
+	chunks   []*chunk
+	last     Seq  // of the record that was added last
+	unsorted bool // a log that is sent again has added older records, which After has to sort
+}
+
+// search returns the index of the first chunk that begins with a number or later. The log must be sorted.
+func (x *memoryLog) search(s Seq) int {
+	i, _ := slices.BinarySearchFunc(x.chunks, s, func(c *chunk, s Seq) int { return cmp.Compare(c.first, s) })
+	return i
+}
+
+// indexOf returns the index of a chunk.
+func (x *memoryLog) indexOf(c *chunk) int {
+	if i := x.search(c.first); i < len(x.chunks) && x.chunks[i] == c {
+		return i
+	}
+	return slices.Index(x.chunks, c) // the log is not sorted
 }
 
 func (m *Memory) log(l Log) *memoryLog {
@@ -88,7 +101,7 @@ func (m *Memory) append(x *memoryLog, r *Record) place {
 	if len(r.Value) > MaxCopied {
 		c.large = append(c.large, r.Value)
 	}
-	x.size, x.last, x.unsorted = x.size+len(encoded), r.Seq, x.unsorted || r.Seq < x.last
+	x.last, x.unsorted = r.Seq, x.unsorted || r.Seq < x.last
 	return c.start + place(at)
 }
 
@@ -164,6 +177,50 @@ func (m *Memory) Put(l Log, r Record) {
 	}
 }
 
+// Load fills a Memory that has no records. read calls put like Put. The index is then built one shard at a time, which is several
+// times faster than visiting a random one for each record.
+func (m *Memory) Load(read func(put func(Log, *Record))) {
+	var lists [len(m.index)][]uint64
+	var x *memoryLog
+	read(func(l Log, r *Record) {
+		if x == nil || x.name != l {
+			x = m.log(l)
+		}
+		hash := m.hash(l, r.Kind, r.Key)
+		lists[byte(hash)] = append(lists[byte(hash)], slotOf(hash, m.append(x, r)))
+	})
+	for i, list := range lists {
+		s := &m.index[i]
+		s.used = len(list)
+		s.resize()
+		for _, slot := range list {
+			at := s.home(slot)
+			for s.slots[at] != 0 && !m.sameKey(s.slots[at], slot) {
+				at = s.next(at)
+			}
+			if old := s.slots[at]; old != 0 {
+				c, offset := m.locate(place(old & placeMask))
+				c.erase(offset)
+				s.used--
+			}
+			s.slots[at] = slot
+		}
+	}
+}
+
+// sameKey reports whether two slots of a shard refer to records of one key in one log.
+func (m *Memory) sameKey(a, b uint64) bool {
+	if (a^b)>>placeBits != 0 {
+		return false
+	}
+	var x, y Record
+	c, at := m.locate(place(a & placeMask))
+	c.decode(at, &x)
+	d, at := m.locate(place(b & placeMask))
+	d.decode(at, &y)
+	return c.log == d.log && x.Kind == y.Kind && x.Key == y.Key
+}
+
 // Remove implements Storage.
 func (m *Memory) Remove(l Log, k Kind, key string) {
 	hash := m.hash(l, k, key)
@@ -177,13 +234,47 @@ func (m *Memory) Remove(l Log, k Kind, key string) {
 func (m *Memory) erase(p place) {
 	c, at := m.locate(p)
 	c.erase(at)
-	if x := c.log; x.erased >= max(chunkSize, x.size/4) {
-		m.compact(x)
+	if c.erased >= cap(c.data)/3 {
+		m.shrink(c)
 	}
 }
 
-// compact closes the holes of a log, and sorts it.
-func (m *Memory) compact(x *memoryLog) {
+// shrink closes the holes of a chunk, and joins it with its neighbours if they fit. So no change takes time in proportion to its log.
+func (m *Memory) shrink(c *chunk) {
+	x, size := c.log, c.live()
+	from := x.indexOf(c)
+	to := from + 1
+	if from > 0 && size+x.chunks[from-1].live() <= chunkSize*7/8 {
+		from--
+		size += x.chunks[from].live()
+	}
+	if to < len(x.chunks) && size+x.chunks[to].live() <= chunkSize*7/8 {
+		to++
+	}
+	part := &memoryLog{name: x.name}
+	for _, old := range x.chunks[from:to] {
+		old.each(0, func(p place, r Record) bool {
+			m.move(part, p, &r)
+			return true
+		})
+	}
+	for _, c := range part.chunks {
+		c.log = x
+		if to < len(x.chunks) { // it gets no further records
+			c.data = slices.Clone(c.data)
+		}
+	}
+	m.freeChunks(x.chunks[from:to])
+	x.chunks = slices.Replace(x.chunks, from, to, part.chunks...)
+}
+
+// move copies the record at a place to the end of a log, and updates the index.
+func (m *Memory) move(to *memoryLog, from place, r *Record) {
+	m.index.move(m.hash(to.name, r.Kind, r.Key), from, m.append(to, r))
+}
+
+// sort rewrites a log in the order of its numbers.
+func (m *Memory) sort(x *memoryLog) {
 	type entry struct {
 		seq Seq
 		at  place
@@ -196,15 +287,13 @@ func (m *Memory) compact(x *memoryLog) {
 			return true
 		})
 	}
-	if x.unsorted {
-		slices.SortFunc(all, func(a, b entry) int { return cmp.Compare(a.seq, b.seq) })
-	}
+	slices.SortFunc(all, func(a, b entry) int { return cmp.Compare(a.seq, b.seq) })
 	*x = memoryLog{name: x.name, marks: x.marks}
 	var r Record
 	for _, e := range all {
 		c, at := m.locate(e.at)
 		c.decode(at, &r)
-		m.index.move(m.hash(x.name, r.Kind, r.Key), e.at, m.append(x, &r))
+		m.move(x, e.at, &r)
 	}
 	m.freeChunks(old)
 }
@@ -216,10 +305,9 @@ func (m *Memory) After(l Log, after Seq, f func(Record) bool) {
 		return
 	}
 	if x.unsorted {
-		m.compact(x)
+		m.sort(x)
 	}
-	i, _ := slices.BinarySearchFunc(x.chunks, after+1, func(c *chunk, s Seq) int { return cmp.Compare(c.first, s) })
-	for _, c := range x.chunks[max(0, i-1):] {
+	for _, c := range x.chunks[max(0, x.search(after+1)-1):] {
 		if !c.each(after, func(_ place, r Record) bool { return f(r) }) {
 			return
 		}

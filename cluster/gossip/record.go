@@ -3,8 +3,8 @@ package gossip
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
-	"hash/fnv"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/lunemq/lunemq/cluster/membership"
 )
@@ -87,15 +87,11 @@ func (r *Record) sum() uint64 {
 	if r.Op != Put {
 		return 0
 	}
-	b := append(make([]byte, 0, 256), byte(r.Kind))
-	b = append(binary.LittleEndian.AppendUint64(b, uint64(len(r.Key))), r.Key...)
-	for _, n := range [...]uint64{r.Stamp.Epoch, uint64(r.Stamp.Clock), uint64(r.Stamp.Node)} {
-		b = binary.LittleEndian.AppendUint64(b, n)
+	h := xxhash.Sum64String(r.Key)
+	for _, n := range [...]uint64{uint64(r.Kind), xxhash.Sum64(r.Value), r.Stamp.Epoch, uint64(r.Stamp.Clock), uint64(r.Stamp.Node)} {
+		h = mix(h ^ n)
 	}
-	h := fnv.New64a()
-	_, _ = h.Write(b)
-	_, _ = h.Write(r.Value)
-	return mix(h.Sum64()) // so that sums of many spread
+	return h
 }
 
 // mix spreads a number over 64 bits.

@@ -84,7 +84,7 @@ func (o *Local) Subscribed(key mqtt.SessionKey, sub mqtt.Subscription, before, n
 	durable := present || before != nil && before.Persistent
 	if durable {
 		sub.Retained = nil // other nodes would keep an outdated position
-		x := removal{key: format.SessionName(key) + "\x00" + topic.Join(sub.ShareName, sub.Filter)}
+		x := removal{key: table.SubscriptionKey(key, topic.Join(sub.ShareName, sub.Filter))}
 		if r := o.removals[key.Mountpoint]; r != nil {
 			r.remove(x)
 		}

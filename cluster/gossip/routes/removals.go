@@ -138,13 +138,13 @@ func (o *Local) storedKeys(k gossip.Kind) (keys []string) {
 }
 
 func (o *Local) reconcileSubscription(key string) {
-	end := strings.LastIndexByte(key, 0)
-	session := format.ParseSession(key[:end])
+	name, filter := table.ParseSubscriptionKey(key)
+	session := format.ParseSession(name)
 	if c := o.node.Registry.Get(session); c != nil {
 		c.Lock()
 		defer c.Unlock()
 		if st := c.Session(); st != nil {
-			if _, has := st.Subscription(key[end+1:]); has {
+			if _, has := st.Subscription(filter); has {
 				return
 			}
 		}

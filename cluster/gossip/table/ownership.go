@@ -32,7 +32,7 @@ type Facts struct {
 	Cleared gossip.Clock
 	// Connected is the time at which the client last connected.
 	Connected gossip.Clock
-	// User is the user name as store.Session has it.
+	// User is the user name as store.Session has it, after format.Abbreviate.
 	User string
 	// NotPresent says that the client is to get session present 0: its packet identifiers may be of another generation.
 	NotPresent bool

@@ -2,6 +2,7 @@ package table
 
 import (
 	"encoding/binary"
+	"unsafe"
 
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/membership"
@@ -51,22 +52,27 @@ func (r *records) appendPage(b []byte, p page) []byte {
 	return b
 }
 
-// readPage calls f with the records of a stored page, whose values refer to it. It reports whether the page is intact.
-func readPage(name string, value []byte, f func(gossip.Log, gossip.Record)) bool {
-	head, v := wire.Reader{Rest: []byte(name[len(format.GossipPage):])}, wire.Reader{Rest: value}
-	l, first := gossip.Log{Node: membership.Node(head.Uint64()), Durable: true}, gossip.Seq(head.Uint64())
-	for keys := string(value); head.Complete() && len(v.Rest) > 0 && !v.Bad; {
-		x := gossip.Record{Seq: first + gossip.Seq(v.Byte()), Kind: gossip.Kind(v.Byte()), Op: gossip.Op(v.Byte())}
-		length := len(v.Bytes())
-		end := len(value) - len(v.Rest)
-		x.Key, x.Value = keys[end-length:end], v.Bytes()
+// parsePageName undoes page.name, and reports whether the name is intact.
+func parsePageName(name string) (page, bool) {
+	r := wire.Reader{Rest: []byte(name[len(format.GossipPage):])}
+	p := page{membership.Node(r.Uint64()), gossip.Seq(r.Uint64())}
+	return p, r.Complete()
+}
+
+// read calls f with the records of a stored page, which are valid during the call. It reports whether the page is intact.
+func (p page) read(value []byte, f func(*gossip.Record)) bool {
+	var x gossip.Record
+	for v := (wire.Reader{Rest: value}); len(v.Rest) > 0; {
+		x = gossip.Record{Seq: p.first + gossip.Seq(v.Byte()), Kind: gossip.Kind(v.Byte()), Op: gossip.Op(v.Byte())}
+		key := v.Bytes()
+		x.Key, x.Value = unsafe.String(unsafe.SliceData(key), len(key)), v.Bytes()
 		if x.Kind&gossip.Shared != 0 {
 			x.Stamp = gossip.ReadStamp(&v)
 		}
 		if v.Bad || x.Op > gossip.Withdraw || !isPaged(&x) {
 			return false
 		}
-		f(l, x)
+		f(&x)
 	}
-	return head.Complete()
+	return true
 }

@@ -35,6 +35,8 @@ type records struct {
 	costs    costs // of b
 	b        store.Batch
 	started  bool // else this incarnation may yet be refused, and must not change the store
+	// hadTenants is set if the store had records outside the default mountpoint.
+	hadTenants bool
 
 	// The changes that are not in b yet:
 	pages map[page]*tenancy.Account // with the tenant whose record has changed last, or nil
@@ -111,36 +113,46 @@ func openRecords(st store.Reader) (*records, error) {
 	if err != nil || bad != nil {
 		return r, cmp.Or(err, bad)
 	}
-	return r, r.load(st, logs)
+	r.Load(func(put func(gossip.Log, *gossip.Record)) {
+		err = load(st, logs, func(l gossip.Log, x *gossip.Record) {
+			r.hadTenants = r.hadTenants || mountpointOf(x.Key) != ""
+			put(l, x)
+		})
+	})
+	return r, err
 }
 
 func errDamaged(name string) error {
 	return fmt.Errorf("cluster: the record %q of the store is damaged", name)
 }
 
-// load fills the memory with the stored pages and the other records, in the order of their numbers.
-func (r *records) load(st store.Reader, others map[gossip.Log][]gossip.Record) (bad error) {
+// load calls put with the records of the stored pages and the others, in the order of their numbers.
+func load(st store.Reader, others map[gossip.Log][]gossip.Record, put func(gossip.Log, *gossip.Record)) (bad error) {
 	for _, list := range others {
 		slices.SortFunc(list, func(a, b gossip.Record) int { return cmp.Compare(a.Seq, b.Seq) })
 	}
-	putOthers := func(l gossip.Log, upTo gossip.Seq) {
-		for list := others[l]; len(list) > 0 && list[0].Seq <= upTo; list = list[1:] {
-			r.Memory.Put(l, list[0])
-			others[l] = list[1:]
+	putUpTo := func(l gossip.Log, list []gossip.Record, upTo gossip.Seq) (rest []gossip.Record) {
+		for ; len(list) > 0 && list[0].Seq <= upTo; list = list[1:] {
+			put(l, &list[0])
 		}
+		return list
 	}
 	err := st.Records(format.GossipPage, func(name string, value []byte) bool {
-		intact := readPage(name, value, func(l gossip.Log, x gossip.Record) {
-			putOthers(l, x.Seq)
-			r.Memory.Put(l, x)
+		p, intact := parsePageName(name)
+		l := gossip.Log{Node: p.node, Durable: true}
+		list := others[l]
+		intact = intact && p.read(value, func(x *gossip.Record) {
+			list = putUpTo(l, list, x.Seq)
+			put(l, x)
 		})
+		others[l] = list
 		if !intact {
 			bad = errDamaged(name)
 		}
 		return intact
 	})
-	for l := range others {
-		putOthers(l, ^gossip.Seq(0))
+	for l, list := range others {
+		putUpTo(l, list, ^gossip.Seq(0))
 	}
 	return cmp.Or(err, bad)
 }

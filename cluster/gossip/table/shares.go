@@ -50,12 +50,17 @@ func (t *Table) HoldTombstones(mountpoint string) *ledger.Hold {
 	return t.disk.meter.tombstones.Hold(ledger.Mountpoint(mountpoint))
 }
 
-// chargeLog is meter.charge for all records of a log.
-func (r *records) chargeLog(l gossip.Log) {
-	r.After(l, 0, func(x gossip.Record) bool {
-		r.meter.charge(&x, 1)
-		return true
-	})
+// chargeStored is meter.charge for all records that openRecords has read.
+func (r *records) chargeStored() {
+	if !r.hadTenants {
+		return
+	}
+	for l := range r.Logs() {
+		r.After(l, 0, func(x gossip.Record) bool {
+			r.meter.charge(&x, 1)
+			return true
+		})
+	}
 }
 
 var (

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/internal/local"
@@ -21,7 +23,7 @@ import (
 //	kind             log       key                          value
 //	LiveRoute        volatile  mountpoint 0 share 0 filter  QoS, members online or subscriptions; for sessions without expiry
 //	PersistentRoute  durable   the same                     the same, for persistent sessions
-//	Subscription     durable   name 0 filter                options; read if the session's node is removed
+//	Subscription     durable   see SubscriptionKey          options; read if the session's node is removed
 //	Claim            durable   name                         none: the node is creating that session; or the epoch of its fence
 //	Retained         durable   mountpoint 0 topic           the message
 //	Session          both      name                         see Ownership
@@ -33,6 +35,17 @@ const (
 	Retained                    = gossip.Shared | 2
 	Session                     = gossip.Shared | 4
 )
+
+// SubscriptionKey returns the key of a record of kind Subscription. filter is as the client has sent it.
+func SubscriptionKey(session mqtt.SessionKey, filter string) string {
+	return format.SessionName(session) + "\x00" + format.Abbreviate(filter, session.ClientID)
+}
+
+// ParseSubscriptionKey undoes SubscriptionKey, and returns the name of the session. filter is "" if the key is malformed.
+func ParseSubscriptionKey(key string) (name, filter string) {
+	name, filter, _ = strings.CutLast(key, "\x00")
+	return name, format.Expand(filter, format.ParseSession(name).ClientID)
+}
 
 // Source takes what has changed at this node, without the table's lock. It returns a function that writes the records,
 // which is called with the lock held.
@@ -77,9 +90,7 @@ func Open(n *local.Node) (*Table, error) {
 		disk.unsent = unsent{self: n.Self, tenants: n.Registry.Tenants, logs: map[gossip.Log][]unsentRecord{}, taken: costs{}}
 		disk.unstored = newUnstored(n.Self, n.Registry.Tenants)
 		disk.meter = meter{n.MemoryPool("cluster_records", 2).Replicated(), n.MemoryPool("cluster_tombstones", 8).Replicated()}
-		for l := range disk.Logs() {
-			disk.chargeLog(l)
-		}
+		disk.chargeStored()
 	}
 	if n.Replication.Standalone { // the directory has not counted the incarnations on other machines
 		n.Incarnation = max(n.Incarnation, disk.Logs()[gossip.Log{Node: n.Self, Durable: true}].Have.Incarnation()+1)

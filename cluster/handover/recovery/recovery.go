@@ -5,7 +5,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -240,10 +239,10 @@ func awaitAcknowledged(ctx context.Context, p *peer.Peer, mountpoints []string) 
 
 // parseSubscription reads a record of kind table.Subscription.
 func parseSubscription(x gossip.Record) (name string, sub mqtt.Subscription, ok bool) {
-	i := strings.LastIndexByte(x.Key, 0)
+	name, filter := table.ParseSubscriptionKey(x.Key)
 	r := format.Read(x.Value)
 	sub = r.Subscription()
 	var err error
-	sub.ShareName, sub.Filter, err = topic.Split(x.Key[i+1:])
-	return x.Key[:max(i, 0)], sub, err == nil && i >= 0
+	sub.ShareName, sub.Filter, err = topic.Split(filter)
+	return name, sub, err == nil && filter != ""
 }

@@ -286,7 +286,7 @@ func (s *Sessions) claim(reg *registration) {
 	if c.Node != s.Node.Self || reg.discarded || reg.overrules {
 		c = table.Ownership{Generation: now, Cleared: c.Fenced()}
 	}
-	c.Connected, c.NotPresent, c.User = now, false, n.Owner().Encode()
+	c.Connected, c.NotPresent, c.User = now, false, format.Abbreviate(n.Owner().Encode(), n.Info.Key.ClientID)
 	// A connection that is refused after all restores the delayed will of the last one.
 	c.Will = n.Will != nil && !n.Will.Volatile || c.Will && !n.CleanStart || s.Node.WaitingWill(n.Info.Key) != nil
 	if n.CleanStart {
@@ -342,7 +342,7 @@ func (s *Sessions) Owner(key mqtt.SessionKey) string {
 	if c.Node == s.Node.Self || c.Volatile && s.Members.IsGone(c.Node) {
 		return ""
 	}
-	return c.User
+	return format.Expand(c.User, key.ClientID)
 }
 
 // TakenOver is wills.Wills.TakenOver.

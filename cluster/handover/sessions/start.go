@@ -84,7 +84,7 @@ func (s *Sessions) reconcile() {
 	for page := range slices.Chunk(clients, 1000) {
 		facts := make([]table.Facts, len(page))
 		for i, c := range page {
-			facts[i] = table.Facts{User: c.Owner().Encode(), Will: c.HasStoredWill()}
+			facts[i] = table.Facts{User: format.Abbreviate(c.Owner().Encode(), c.Key().ClientID), Will: c.HasStoredWill()}
 		}
 		s.Table.Lock()
 		for i, client := range page {

@@ -59,6 +59,30 @@ func AppendFlag(b []byte, is bool) []byte {
 // SessionName returns the name by which nodes know a session: mountpoint, zero byte, client identifier.
 func SessionName(key mqtt.SessionKey) string { return key.Mountpoint + "\x00" + key.ClientID }
 
+// Abbreviate encodes a filter or user name without the client identifier, which those of devices often contain. It adds no zero byte:
+//
+//	2 + offset of the identifier, or 1 | the other bytes
+func Abbreviate(s, clientID string) string {
+	before, after, found := strings.Cut(s, clientID)
+	if !found {
+		return "\x01" + s
+	}
+	return string(binary.AppendUvarint(nil, uint64(2+len(before)))) + before + after
+}
+
+// Expand undoes Abbreviate. It returns "" if s is malformed.
+func Expand(s, clientID string) string {
+	code, n := binary.Uvarint([]byte(s))
+	switch {
+	case n <= 0 || code == 0 || code > uint64(2+len(s)-n):
+		return ""
+	case code == 1:
+		return s[n:]
+	}
+	at := n + int(code-2)
+	return s[n:at] + clientID + s[at:]
+}
+
 // ParseSession returns the key of a session from its name.
 func ParseSession(name string) mqtt.SessionKey {
 	mountpoint, client, _ := strings.Cut(name, "\x00")
