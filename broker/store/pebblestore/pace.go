@@ -1,6 +1,7 @@
 package pebblestore
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,9 @@ import (
 //
 // Safe for concurrent use.
 type Pacer struct {
+	// Pause is the length of a pause; 0 = 8 ms. It is set before the first call.
+	Pause time.Duration
+
 	changes atomic.Int64 // changes that a caller waits for
 	urgent  atomic.Int64 // beat.Stamp of the last change that carried a message for another node
 
@@ -76,7 +80,7 @@ func (p *Pacer) Next(now time.Time) time.Duration {
 		p.from, p.startChanges = now, asked
 	}
 	if p.pauses {
-		return syncPause
+		return cmp.Or(p.Pause, syncPause)
 	}
 	return 0
 }

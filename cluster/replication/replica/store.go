@@ -22,6 +22,8 @@ const (
 	waitingBytes = 32 << 20
 	// gatherFor is the time for which changes that no acknowledgement waits for are gathered.
 	gatherFor = 5 * time.Millisecond
+	// pacedPause is that of the pacer. It is longer than on a single broker, because a proposal costs several machines a sync.
+	pacedPause = 12 * time.Millisecond
 	// Changes of sessions are gathered too, for crowdedFor after crowd of them have waited for a quorum at once.
 	crowd      = 6
 	crowdedFor = 50 * time.Millisecond
@@ -69,7 +71,7 @@ var proposals = sync.Pool{New: func() any { return &proposal{} }}
 // StartStore returns the store of an incarnation that has begun on this replica's group.
 func (c *Replica) StartStore(log *raftlog.Incarnation) *Store {
 	r := &Store{Store: c.store.Load(), replica: c, log: log, failing: make(chan struct{})}
-	r.changed.L = &r.mu
+	r.changed.L, r.pacer.Pause = &r.mu, pacedPause
 	go r.proposeLoop()
 	return r
 }

@@ -23,7 +23,7 @@ import (
 
 var (
 	benchBefore   = flag.String("bench-before", "", "another lunemq, with which TestBenchClusterFleet compares this one")
-	benchParts    = flag.String("bench-parts", "pairs,storm,after,nine,nats", "the optional parts of TestBenchClusterFleet")
+	benchParts    = flag.String("bench-parts", "pairs,storm,after,nine,single,nats", "the optional parts of TestBenchClusterFleet")
 	benchProfiles = flag.String("bench-profiles", "", "directory for a CPU profile of node 2 from each part of TestBenchClusterFleet")
 )
 
@@ -53,6 +53,9 @@ func TestBenchClusterFleet(t *testing.T) {
 					f.report("new clean client with nine nodes, CPU µs", f.cleanClients("nine", 10_000))
 				})
 			}
+		}
+		if hasPart("single") {
+			run(this, (*fleet).single)
 		}
 		if hasPart("nats") {
 			run(nats, func(f *fleet) {
@@ -117,6 +120,15 @@ func (f *fleet) run(build string) {
 	if hasPart("storm") {
 		f.storm(newClients, stormClients)
 	}
+}
+
+// single reports what new clients cost a standalone broker, which no cluster can undercut.
+func (f *fleet) single() {
+	d := e2etest.StartProcess(f.T, f.T.TempDir(), "log.console.level=warning")
+	f.addresses, f.pids, f.version, f.profiled = []string{d.Ready["tcp.default"]}, []int{d.Cmd.Process.Pid}, mqtt.V5, false
+	report := f.report
+	f.report = func(row string, value float64) { report("standalone: "+row, value) }
+	f.connects(10_000)
 }
 
 // connects reports the rows about new clients.
@@ -226,7 +238,7 @@ func (f *fleet) subscribe(address string, i int) (*client.Conn, error) {
 // telemetry has devices on all nodes send two QoS 1 messages a second each to one persistent subscriber.
 // It returns the CPU time for a message in µs, and the 99th percentile of the time until PUBACK.
 func (f *fleet) telemetry(name string, conns []*client.Conn) (float64, time.Duration) {
-	const messages, interval = 8, 500 * time.Millisecond
+	const messages, interval = 20, 500 * time.Millisecond
 	backend := dialBench(f.T, f.addresses[len(f.addresses)-2], "backend", false).subscribe("telemetry/#")
 	waits := make([]time.Duration, devices*messages)
 	cpu := f.measure(name, func() {
