@@ -55,7 +55,7 @@ func IsRestored(record string) bool {
 }
 
 // PutRecord adds a record of the broker itself to the batch. Records are stored as retained messages of
-// InternalMountpoint; Reader.Retained returns them, too.
+// InternalMountpoint, and read with Reader.Records.
 func (b *Batch) PutRecord(name string, value []byte) {
 	if len(value) == 0 {
 		value = []byte{0} // a retained message is not empty

@@ -41,7 +41,7 @@ func SubscriptionKey(session mqtt.SessionKey, filter string) string {
 	return format.SessionName(session) + "\x00" + format.Abbreviate(filter, session.ClientID)
 }
 
-// ParseSubscriptionKey undoes SubscriptionKey, and returns the name of the session. filter is "" if the key is malformed.
+// ParseSubscriptionKey undoes SubscriptionKey, and returns the name of the session.
 func ParseSubscriptionKey(key string) (name, filter string) {
 	name, filter, _ = strings.CutLast(key, "\x00")
 	return name, format.Expand(filter, format.ParseSession(name).ClientID)

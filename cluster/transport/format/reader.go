@@ -70,12 +70,12 @@ func Abbreviate(s, clientID string) string {
 	return string(binary.AppendUvarint(nil, uint64(2+len(before)))) + before + after
 }
 
-// Expand undoes Abbreviate. It returns "" if s is malformed.
+// Expand undoes Abbreviate. It returns anything else unchanged: an empty user name would mean that a session has no owner.
 func Expand(s, clientID string) string {
 	code, n := binary.Uvarint([]byte(s))
 	switch {
 	case n <= 0 || code == 0 || code > uint64(2+len(s)-n):
-		return ""
+		return s
 	case code == 1:
 		return s[n:]
 	}
