@@ -245,6 +245,14 @@ func (r *Registrar) Tick(now time.Time) []Effect {
 // Registering reports whether a connection of this node waits for a client.
 func (r *Registrar) Registering(client string) bool { return r.running[client] != nil }
 
+// Admitted returns the token of a client's Admit until Claimed, and otherwise nil.
+func (r *Registrar) Admitted(client string) any {
+	if x := r.running[client]; x != nil && x.phase == claiming {
+		return x.token
+	}
+	return nil
+}
+
 // Running returns the number of such clients.
 func (r *Registrar) Running() int { return len(r.running) }
 

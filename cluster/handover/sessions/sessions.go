@@ -6,6 +6,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/lease"
@@ -64,6 +65,8 @@ type registration struct {
 	epoch uint64 // that the coordinator has granted
 	// cleanStart is that of conn, which its owner may change while a last poll of await still runs.
 	cleanStart bool
+	// confirmed is set once the connection may cause the will of the last one, see wills.Wills.MayHaveSuccessor.
+	confirmed bool
 	// known is the stamp of the ownership record that this node had when it looked for the session.
 	known gossip.Stamp
 	// shadows is set if that record hides a persistent session of another node, see table.Table.Shadowed.
@@ -159,12 +162,14 @@ func (s *Sessions) send(x *ownership.Send) {
 
 // admit gets the session for the registration that is next. Called with the table's lock held.
 func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
-	if s.Wills.Expects(reg.name) && !s.Node.Stopped() {
-		s.Node.Go(func() { s.admitAfterWill(reg, a) })
+	c := s.Table.Ownership(reg.name)
+	reg.confirmed = reg.confirmed || !c.Will || !s.Wills.MayHaveSuccessor()
+	if (s.Wills.Expects(reg.name) || !reg.confirmed) && !s.Node.Stopped() {
+		commits := !reg.confirmed
+		s.Node.Go(func() { s.admitAfterWill(reg, a, commits) })
 		return
 	}
 	reg.epoch = a.Epoch
-	c := s.Table.Ownership(reg.name)
 	reg.known, reg.discarded, reg.bypassed, reg.volatile = c.Stamp, false, false, false
 	reg.shadows = c.Stamp.Node != 0 && !c.Established() && s.shadowedOwner(reg.name) != 0
 	fencer, fence := s.pendingFence(reg.name, c)
@@ -203,11 +208,16 @@ func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 	})
 }
 
-// admitAfterWill is admit while the packets of the client's present connection wait for a will.
-func (s *Sessions) admitAfterWill(reg *registration, a *ownership.Admit) {
+// admitAfterWill is admit while the packets of the client's present connection wait for a will. With commits, it first finds out
+// whether this node has a successor: the CONNECT may have waited in its socket during a halt.
+func (s *Sessions) admitAfterWill(reg *registration, a *ownership.Admit, commits bool) {
+	if commits {
+		s.Node.Committed(s.Node.Commit(&store.Batch{}))
+	}
 	s.Wills.AwaitExpected(reg.name)
 	s.Table.Lock()
 	defer s.Table.Unlock()
+	reg.confirmed = true
 	if c := s.Table.Ownership(reg.name); c.Stamp.Compare(a.Latest) > 0 {
 		a = &ownership.Admit{Epoch: max(a.Epoch, c.Stamp.Epoch+1), Owner: c.Node, Latest: c.Stamp}
 	}
@@ -287,8 +297,9 @@ func (s *Sessions) claim(reg *registration) {
 		c = table.Ownership{Generation: now, Cleared: c.Fenced()}
 	}
 	c.Connected, c.NotPresent, c.User = now, false, format.Abbreviate(n.Owner().Encode(), n.Info.Key.ClientID)
-	// A connection that is refused after all restores the delayed will of the last one.
-	c.Will = n.Will != nil && !n.Will.Volatile || c.Will && !n.CleanStart || s.Node.WaitingWill(n.Info.Key) != nil
+	// A connection that is refused after all restores the delayed will of the last one, and a store that has failed keeps any.
+	keeps := !n.CleanStart || s.Node.Store.Refuses(false) != nil
+	c.Will = n.Will != nil && !n.Will.Volatile || c.Will && keeps || s.Node.WaitingWill(n.Info.Key) != nil
 	if n.CleanStart {
 		c.Cleared = now
 	}
@@ -306,8 +317,8 @@ func (s *Sessions) claim(reg *registration) {
 func (s *Sessions) makeVolatile(name string, connected gossip.Clock) {
 	s.Table.Lock()
 	defer s.Table.Unlock()
-	here, elsewhere := s.TakenOver(name)
-	if c := s.Table.Ownership(name); c.Node == s.Node.Self && c.Connected == connected && !here && !elsewhere && !s.Migrator.Left(name) {
+	wanted := s.registrar.Registering(name) || s.Migrator.Yielding(name)
+	if c := s.Table.Ownership(name); c.Node == s.Node.Self && c.Connected == connected && !wanted && !s.Migrator.Left(name) {
 		s.Table.PutOwnership(name, c.Stamp.Epoch+1, false, &c.Facts)
 	}
 }
@@ -347,7 +358,9 @@ func (s *Sessions) Owner(key mqtt.SessionKey) string {
 
 // TakenOver is wills.Wills.TakenOver.
 func (s *Sessions) TakenOver(name string) (here, elsewhere bool) {
-	return s.registrar.Registering(name), s.Migrator.Yielding(name)
+	reg, _ := s.registrar.Admitted(name).(*registration)
+	here = reg != nil && reg.confirmed || s.registrar.Registering(name) && !s.Wills.MayHaveSuccessor()
+	return here, s.Migrator.Yielding(name)
 }
 
 // Will implements registry.Coordinator.

@@ -305,14 +305,18 @@ func TestTakeover_BackAndForth(t *testing.T) {
 
 // TestTakeover_OldNodeCannotCommit: a node that still answers, but whose store fails, does not let the client continue without its will.
 func TestTakeover_OldNodeCannotCommit(t *testing.T) {
-	for _, disconnected := range []bool{false, true} {
+	for _, client := range []string{"connected", "disconnected", "reconnected"} {
 		synctest.Test(t, func(t *testing.T) {
 			p := scenario.WithRetainedWill(false)
 			x := startTakeover(t, p)
 			scenario.Sleep(time.Minute) // the coordinator forgets the client
 			x.Node(3).LoseQuorum()
-			if disconnected {
+			if client != "connected" {
 				brokertest.Next[*packet.Disconnect](x.old)
+				scenario.Quiesce()
+			}
+			if client == "reconnected" {
+				brokertest.Next[*packet.Connack](scenario.SendConnect(t, x.Node(3), packet.Connect{Version: p.Version, ClientID: p.ClientID, CleanStart: true}))
 				scenario.Quiesce()
 			}
 			c := scenario.SendConnect(t, x.Node(2), p)

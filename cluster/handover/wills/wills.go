@@ -148,6 +148,13 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 // fenced reports whether the store has failed for the rest of this incarnation.
 func (w *Wills) fenced() bool { return w.node.Store.Refuses(false) != nil }
 
+// MayHaveSuccessor reports whether this node has just continued after a halt that outlasted its lease. It may have failed over meanwhile,
+// and its wills may be published already. A commit decides that: if it fails, this incarnation publishes no stored will.
+func (w *Wills) MayHaveSuccessor() bool {
+	now := time.Now()
+	return !w.lease.Held() && now.Sub(w.node.Resumed(now)) < holdMost
+}
+
 // canPublish reports whether a will would reach all persistent sessions, and be authorized by current records.
 func (w *Wills) canPublish(key mqtt.SessionKey) bool {
 	return w.lease.Held() && w.node.Admission.Opened() && w.node.Registry.WillReserve.Refuses(key.Mountpoint) == nil
@@ -249,10 +256,8 @@ func (w *Wills) awaitTurn(done <-chan struct{}) bool {
 // node would discard the will of a client that has connected elsewhere. It returns false if the store has failed or the node stops
 // before the client's will is published; the client must then wait for the next incarnation.
 func (w *Wills) Flush(name string) bool {
-	if now := time.Now(); !w.lease.Held() && now.Sub(w.node.Resumed(now)) < holdMost {
-		if w.node.Commit(&store.Batch{}) != nil { // a successor has taken over during the halt, and has the wills
-			return false
-		}
+	if w.MayHaveSuccessor() && w.node.Commit(&store.Batch{}) != nil {
+		return false
 	}
 	w.awaitLease(name)
 	w.Release(name)

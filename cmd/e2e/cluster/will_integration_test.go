@@ -57,15 +57,15 @@ func TestAcceptance_WillBeforeCleanStart(t *testing.T) {
 	}
 }
 
-// TestAcceptance_WillAfterFreeze: a node that continues after its failover finds closed sockets, and requests for their sessions. Its successor
-// has published these wills, so its remaining clients do not get them.
+// TestAcceptance_WillAfterFreeze: a node that continues after its failover finds closed sockets, requests for their sessions, and connections that
+// their clients have given up. Its successor has published these wills, so its remaining clients do not get them.
 func TestAcceptance_WillAfterFreeze(t *testing.T) {
 	x := e2etest.StartReplicated(t)
 	device := func(i int) packet.Connect {
 		return packet.Connect{Version: mqtt.V5, ClientID: fmt.Sprint("device", i), CleanStart: true, HasSessionExpiry: i%2 == 0, SessionExpiry: 60}
 	}
 	var old []*brokertest.Client
-	for i := range 30 {
+	for i := range 60 {
 		p := device(i)
 		p.Will = &packet.Will{Topic: "state", Payload: []byte(p.ClientID), QoS: mqtt.QoS(i % 3)}
 		c, _ := x.Connect(3, p)
@@ -79,7 +79,12 @@ func TestAcceptance_WillAfterFreeze(t *testing.T) {
 
 	x.Freeze(func() {
 		for i, c := range old {
-			c.Close()
+			if i%4 != 0 {
+				c.Close()
+			}
+			if i < len(old)/2 {
+				brokertest.NewClient(t, x.Dial(3), mqtt.V5).Send(new(device(i)))
+			}
 			brokertest.NewClient(t, x.Dial(2), mqtt.V5).Send(new(device(i)))
 		}
 		for range old {
