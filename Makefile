@@ -331,7 +331,7 @@ bench-users: ## what a login costs with a million users and with ten, and the me
 .PHONY: bench-cluster
 bench-cluster: build ## what forwarding, replicas and a fleet of devices cost, as tables; BEFORE=another lunemq adds ratios for the fleet
 	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestBench(Cluster|Replicas)' -count=1 -timeout 40m -v ./cmd/e2e/cluster -args -bench-before '$(abspath $(BEFORE))'
-	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestGrowth_remote$$' -skip '/(subscriptions|retained)' -count=1 -timeout 20m -v ./cmd/e2e/growth -args -growth.remote 300000 -growth.before '$(abspath $(BEFORE))'
+	$(HEAVY) $(GO) test -tags integration,$(TAGS) -run '^TestGrowth_remote$$' -skip '/(subscriptions|retained)' -count=1 -timeout 20m -v ./cmd/e2e/growth -args -growth.remote 1000000 -growth.before '$(abspath $(BEFORE))'
 	$(HEAVY) $(GO) test -run '^$$' -bench Link_Batch ./cluster/transport/link
 
 PARTS ?= nodes,simulation,store,remote
