@@ -78,7 +78,8 @@ func readValues(read func(string) ([]byte, error), dir string, entries []Entry) 
 	for i, e := range entries {
 		name, ok := strings.CutPrefix(e.Value, "$(<")
 		if name, end := strings.CutSuffix(name, ")"); ok && end {
-			text, err := read(within(dir, strings.TrimSpace(name)))
+			entries[i].Origin.ValueFile = within(dir, strings.TrimSpace(name))
+			text, err := read(entries[i].Origin.ValueFile)
 			if err != nil {
 				p := Problem{Token: e.Key, Column: e.Column, Text: fmt.Sprintf("cannot read the value of %q: %v", e.Key, err), Remedy: "specify a file that the broker can read"}
 				problems = append(problems, p.at(e.Origin))

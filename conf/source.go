@@ -46,6 +46,8 @@ type Origin struct {
 	File string // path, for FromFile and FromRuntimeFile
 	Line int    // from 1, for the same sources
 	Name string // variable (FromEnv), key (FromSetFlag, FromSet), or the broker whose default it is (FromDefault)
+	// ValueFile is the path of FILE if the value was $(<FILE).
+	ValueFile string
 }
 
 // String returns "default", "default of VerneMQ", "FILE:LINE", "env NAME", "--set" or "set".

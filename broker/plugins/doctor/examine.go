@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -90,7 +91,7 @@ func files(program *broker.Program, res *conf.Result, cfg *core.Config) (out []d
 	}
 	seen := map[string]bool{}
 	for _, v := range res.Values() { // files that secrets are read from
-		if file := v.Origin.File; v.Value == value.Hidden && file != "" && !seen[file] {
+		if file := cmp.Or(v.Origin.ValueFile, v.Origin.File); v.Value == value.Hidden && v.Origin.File != "" && !seen[file] {
 			seen[file] = true
 			out = append(out, diagnose.CheckSecret(file)...)
 		}

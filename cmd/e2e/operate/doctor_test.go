@@ -80,6 +80,13 @@ func TestDoctor(t *testing.T) {
 	if got := examined(1, "acl.acl_file="+filepath.Join(dir, "none")); !hasRow(got, "files | | bad | ") {
 		t.Errorf("a missing file is not found:\n%s", got)
 	}
+	file = write("indirect.conf", "data_dir = "+filepath.Join(dir, "data")+"\ncluster.secret = $(<secret)\n", 0o644)
+	for mode, want := range map[os.FileMode]string{0o600: "ok", 0o644: "bad"} {
+		write("secret", "f3a1c0de9b7e4d2a8c65", mode)
+		if got := examined(1, "acl.acl_file="+filepath.Join(dir, "acl")); !hasRow(got, "/secret | "+want) || hasRow(got, "indirect.conf | bad") {
+			t.Errorf("with a secret in a file of mode %v:\n%s", mode, got)
+		}
+	}
 }
 
 // hasRow reports whether a table has a row with these consecutive cells. The first may be the end
