@@ -233,8 +233,19 @@ func (h *Host) RewrittenFilters(key mqtt.SessionKey, sent []string) (made map[st
 // TopicDepth returns topic_max_depth.
 func (h *Host) TopicDepth() int { return h.broker.core.Settings().Session.TopicMaxDepth }
 
-// ExceedsPayload reports whether a payload of n bytes is above max_payload_size.
-func (h *Host) ExceedsPayload(n int) bool { return h.broker.core.Settings().Session.ExceedsPayload(n) }
+// AboveLimit returns why a message exceeds max_payload_size, or the limits of its tenant on properties and retained messages, or "".
+// The broker refuses such a message at each attempt.
+func (h *Host) AboveLimit(m *mqtt.Message) string {
+	if refusal := h.broker.core.Server.AboveLimit(m); refusal != nil {
+		return refusal.Reason
+	}
+	return ""
+}
+
+// IsReservedTopic reports whether clients may not publish to a topic name: it begins with $, and no plugin has opened or diverted it.
+func (h *Host) IsReservedTopic(mountpoint, name string) bool {
+	return h.broker.core.Server.IsReservedTopic(&mqtt.Message{Mountpoint: mountpoint, Topic: name})
+}
 
 // TenantMessageSize returns the size of the largest PUBLISH of a tenant in bytes. It is 0 for other mountpoints, and without a memory_limit.
 func (h *Host) TenantMessageSize(mountpoint string) int {

@@ -306,7 +306,7 @@ func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, 
 		WillExpiry: will.Expiry, Record: record})
 	switch {
 	case v.Decision == hook.OK:
-	case s.reserved(m), v.Outage == 0 && s.Settings.Load().IgnoreRefusedWill:
+	case s.IsReservedTopic(m), v.Outage == 0 && s.Settings.Load().IgnoreRefusedWill:
 		v.Decision = hook.OK
 		return nil, v, nil
 	default:
@@ -337,9 +337,11 @@ func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, 
 // special reports whether the topic name of a message begins with "$".
 func special(m *mqtt.Message) bool { return strings.HasPrefix(m.Topic, "$") }
 
-// reserved reports whether a message has a topic name of the broker's own: one with "$" at the
+// IsReservedTopic reports whether a message has a topic name of the broker's own: one with "$" at the
 // beginning that is neither diverted nor opened. Its refusal never ends a connection.
-func (s *Server) reserved(m *mqtt.Message) bool { return special(m) && !s.diverted(m) && !s.opened(m) }
+func (s *Server) IsReservedTopic(m *mqtt.Message) bool {
+	return special(m) && !s.diverted(m) && !s.opened(m)
+}
 
 // OpenTopics lets clients publish to the topics with "$" that match some filters, like to any other topic. filters are
 // by mountpoint, and replace the earlier ones of the same owner. The caller must not change them afterwards.
@@ -375,20 +377,29 @@ var reservedTopic = hook.Verdict{Decision: hook.Deny, Code: mqtt.TopicNameInvali
 var largePayload = hook.Verdict{Decision: hook.Deny, Code: mqtt.ImplementationSpecificError,
 	Reason: "the payload exceeds max_payload_size", ReasonString: "the payload is too large"}
 
-func (s *Server) exceedsPayload(n int) bool { return s.Settings.Load().Session.ExceedsPayload(n) }
+// AboveLimit returns the refusal of a message whose payload, properties or retained topic exceed a limit, or nil. Unlike that of a
+// quota, it is the same at each attempt.
+func (s *Server) AboveLimit(m *mqtt.Message) *hook.Verdict {
+	if len(m.Properties) > 0 && s.exceedsProperties(m) {
+		return &manyProperties
+	}
+	if m.Retain {
+		if refusal := s.refuseRetained(m); refusal != nil {
+			return refusal
+		}
+	}
+	if s.Settings.Load().Session.ExceedsPayload(len(m.Payload)) {
+		return &largePayload
+	}
+	return nil
+}
 
 // MayPublish decides whether a message or a will may be published. A plugin that changes it to
 // something that no client could publish refuses it.
 func (s *Server) MayPublish(ctx context.Context, chain *hook.Chain,
 	q *hook.Publish) (hook.Verdict, *hook.PublishResult) {
-	if s.exceedsProperties(q.Message) {
-		return manyProperties, nil
-	}
-	if refusal := s.refuseRetained(q.Message); refusal != nil {
+	if refusal := s.AboveLimit(q.Message); refusal != nil {
 		return *refusal, nil
-	}
-	if s.exceedsPayload(len(q.Message.Payload)) {
-		return largePayload, nil
 	}
 	if !special(q.Message) {
 		return s.askPublish(ctx, chain, q)

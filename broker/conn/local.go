@@ -498,10 +498,10 @@ func unstored(err error) *Refusal {
 
 // refusePublish records why the client may not publish a message.
 func (c *Local) refusePublish(m *mqtt.Message, v hook.Verdict) error {
-	c.noteDenied(m, v, c.srv.reserved(m))
+	c.noteDenied(m, v, c.srv.IsReservedTopic(m))
 	c.recordRefusal("publish", m.Topic, wireCode(packet.TypePuback, v.Code), v)
 	switch {
-	case c.srv.reserved(m):
+	case c.srv.IsReservedTopic(m):
 		return &Refusal{Cause: Forbidden, Text: reservedTopic.Reason}
 	case v.Outage == hook.MemoryOutage:
 		return &Refusal{Cause: Unavailable, Text: v.Reason}
@@ -698,7 +698,11 @@ func (t *Trusted) prepare(m *mqtt.Message) error {
 	s := t.endpoint.srv
 	cfg := s.Settings.Load().Session
 	m.QoS, m.Retain = min(m.QoS, mqtt.QoS(cfg.MaxQoS)), m.Retain && cfg.RetainAvailable
-	if err := checkMessage(cfg, int(cfg.MaxMessageSize), m); err != nil {
+	err := checkMessage(cfg, int(cfg.MaxMessageSize), m)
+	if refusal := s.AboveLimit(m); err == nil && refusal != nil {
+		err = mqtt.Errorf("conn: publish", mqtt.PacketTooLarge, "%s", refusal.Reason)
+	}
+	if err != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		return t.endpoint.invalid("publish", m.Topic, err)

@@ -109,8 +109,8 @@ func (in *reader) decide(now time.Time, on executor, pub *publication, input []b
 		in.sample(t, now, pub)
 	}
 	srv, m := in.conn.srv, pub.burst.Template
-	byTopic := !special(m) && !srv.Trace.On() && (len(m.Properties) == 0 || !srv.exceedsProperties(m)) && (!m.Retain || srv.refuseRetained(m) == nil) &&
-		!srv.exceedsPayload(len(m.Payload)) && !in.chain.SelectsPublish(m.Topic) && in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks)
+	byTopic := !special(m) && !srv.Trace.On() && srv.AboveLimit(m) == nil &&
+		!in.chain.SelectsPublish(m.Topic) && in.chain.PermitsTopic(in.conn.info, m.Topic, &in.hooks)
 	if !byTopic || m.Retain {
 		m = pub.detach()
 	}
@@ -227,10 +227,10 @@ func (in *reader) askPlugins(now time.Time, pub *publication) bool {
 	pub.hookArgs = hook.Publish{Client: in.conn.info, Message: m, Counts: &in.hooks, Record: in.conn.recorder(m.Topic)}
 	v, mod := in.conn.srv.MayPublish(context.Background(), in.chain, &pub.hookArgs)
 	if v.Decision != hook.OK {
-		in.refusePublish(now, pub.slot, m, v, in.conn.srv.reserved(m) || in.conn.srv.exceedsPayload(len(m.Payload)))
+		in.refusePublish(now, pub.slot, m, v, in.conn.srv.IsReservedTopic(m) || in.conn.srv.Settings.Load().Session.ExceedsPayload(len(m.Payload)))
 		return false
 	}
-	if in.conn.srv.reserved(m) {
+	if in.conn.srv.IsReservedTopic(m) {
 		if service, _ := in.chain.Service(m.Topic); service != nil {
 			in.serve(pub.slot, service, m)
 			return false

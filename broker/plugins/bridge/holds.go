@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lunemq/lunemq/broker/retry"
+	"github.com/lunemq/lunemq/broker/spool"
 )
 
 // holds are the topics that wait because one of their messages was refused. The messages stay in their spool, and only
@@ -38,7 +39,7 @@ type hold struct {
 	backoff retry.Backoff // reset when the last message has passed
 	due     time.Time     // of the next attempt
 	since   time.Time     // of the first refusal in a row
-	accepts uint64        // search.accepts at the last refusal
+	accepts uint64        // search.accepts at the last refusal; in an inbox, inbox.direct at the first
 }
 
 // topicKey is the hash of a topic name. Topics with the same key wait together, which does no harm.
@@ -71,6 +72,12 @@ const (
 // full reports whether no more messages should be added. Then all topics wait.
 func (s *holds) full() bool {
 	return len(s.byTopic) >= s.maxTopics() || s.waiting >= s.maxWaiting()
+}
+
+// nearlyFull reports whether the holds, or a spool that may have maxEntries (0 = any number), have reached three quarters of a limit. A topic
+// that waits for long would then block all others.
+func (s *holds) nearlyFull(x spool.Stats, maxEntries int64) bool {
+	return x.MaxBytes > 0 && x.Bytes >= x.MaxBytes/4*3 || maxEntries > 0 && x.Entries >= maxEntries/4*3 || s.waiting >= s.maxWaiting()/4*3
 }
 
 func (s *holds) maxTopics() int {

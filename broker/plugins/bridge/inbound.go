@@ -126,6 +126,11 @@ const (
 // unmatchedPrefix precedes the remote topic name in a dead letter that has no local one. A retry applies the patterns again.
 const unmatchedPrefix = "$lunemq-unmatched/"
 
+// isReserved reports whether the bridge may not publish to a local topic name.
+func (b *bridge) isReserved(name string) bool {
+	return strings.HasPrefix(name, "$") && (isBrokerTopic(name) || b.set.host.IsReservedTopic(b.spec.mountpoint(), name))
+}
+
 // undeliverable returns why the local broker would refuse a message, or "".
 func (r *relay) undeliverable(received, local *packet.Publish) string {
 	switch l := r.localLimits; {
@@ -135,7 +140,7 @@ func (r *relay) undeliverable(received, local *packet.Publish) string {
 		return "its properties were left out, because they are invalid: " + r.remote.invalid.Error()
 	case local.QoS > l.qos:
 		return "its QoS is above max_qos"
-	case isBrokerTopic(local.Topic):
+	case r.b.isReserved(local.Topic):
 		return reservedName
 	case topic.ValidateName(local.Topic, l.depth) != nil:
 		return "its topic name has more than topic_max_depth levels"
@@ -143,11 +148,10 @@ func (r *relay) undeliverable(received, local *packet.Publish) string {
 		return "it exceeds max_packet_size"
 	case l.message > 0 && received.Size(r.remote.dec.Version) > l.message:
 		return "it exceeds max_message_size"
-	case r.b.set.host.ExceedsPayload(len(local.Payload)):
-		return "it exceeds max_payload_size"
 	}
-	if most := r.b.set.host.TenantMessageSize(r.b.spec.mountpoint()); most > 0 && received.Size(r.remote.dec.Version) > most {
+	host, mountpoint := r.b.set.host, r.b.spec.mountpoint()
+	if most := host.TenantMessageSize(mountpoint); most > 0 && received.Size(r.remote.dec.Version) > most {
 		return "it is larger than a tenant's message may be with this memory_limit"
 	}
-	return ""
+	return host.AboveLimit(&mqtt.Message{Mountpoint: mountpoint, Topic: local.Topic, Retain: local.Retain, Properties: local.Properties, Payload: local.Payload})
 }

@@ -30,6 +30,7 @@ type inbox struct {
 	holds  holds
 	unread map[topicKey]*unreadTopic
 	pass   uint64 // counts the calls of index
+	direct uint64 // counts the messages that the local broker has taken at once
 }
 
 // unreadTopic is a topic with messages that may not be in inbox.holds yet.
@@ -55,7 +56,16 @@ func (x *inbox) Name() string { return x.spool.Name() }
 func (x *inbox) Holds(m *mqtt.Message) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.holds.full() || x.holds.find(m.Topic) != nil || len(x.unread) > 0 && x.unread[keyOfTopic(m.Topic)] != nil
+	holds := x.holdsTopic(m.Topic)
+	if !holds {
+		x.direct++ // unless Refuses follows
+	}
+	return holds
+}
+
+// holdsTopic implements Holds. Called with the lock held.
+func (x *inbox) holdsTopic(name string) bool {
+	return x.holds.full() || x.holds.find(name) != nil || len(x.unread) > 0 && x.unread[keyOfTopic(name)] != nil
 }
 
 var errTooManyHeld = errors.New("the bridge has set too many topics or messages aside; bridge show has the reason")
@@ -63,6 +73,9 @@ var errTooManyHeld = errors.New("the bridge has set too many topics or messages 
 // Refuses implements broker.Fallback.
 func (x *inbox) Refuses(m *mqtt.Message) error {
 	x.mu.Lock()
+	if !x.holdsTopic(m.Topic) && x.direct > 0 {
+		x.direct--
+	}
 	full := x.holds.full() || len(x.unread) >= x.holds.maxTopics()
 	x.mu.Unlock()
 	if full {
@@ -182,7 +195,7 @@ func (x *inbox) publishDue(ctx context.Context) (list []*attempt) {
 			}
 			m.Topic, m.Retain = name, m.Retain && t.Retain
 		}
-		if isBrokerTopic(m.Topic) { // a dead letter that is retried
+		if x.r.isReserved(m.Topic) { // a dead letter that is retried
 			a.rejected = reservedName
 			continue
 		}
@@ -203,11 +216,10 @@ func (x *inbox) publishDue(ctx context.Context) (list []*attempt) {
 // settle removes the messages that are finished from the spool, and makes the others wait again.
 func (x *inbox) settle(ctx context.Context, list []*attempt) {
 	for _, a := range list {
-		if a.err != nil && ctx.Err() == nil {
-			x.refused(a)
-		}
 		if a.err == nil {
 			a.hold.since = time.Time{}
+		} else if ctx.Err() == nil {
+			x.refused(a)
 		}
 		if a.rejected != "" {
 			x.consumer.Reject(*a.entry, a.rejected)
@@ -226,7 +238,11 @@ func (x *inbox) settle(ctx context.Context, list []*attempt) {
 // refused decides whether a failed attempt is repeated or becomes a dead letter.
 func (x *inbox) refused(a *attempt) {
 	x.consumer.Fail(a.err.Error())
-	overdue := a.hold.backOff(a.position, time.Now(), x.r.spec.Restart) >= x.r.set.timing.Quota
+	patience, displaces := x.r.set.timing.Quota, x.displacesOthers(a.hold)
+	if displaces {
+		patience = x.r.set.timing.Refusal
+	}
+	overdue := a.hold.backOff(a.position, time.Now(), x.r.spec.Restart) >= patience
 	if a.entry == nil {
 		x.r.status.last.Record(a.err.Error())
 		return
@@ -234,8 +250,23 @@ func (x *inbox) refused(a *attempt) {
 	why := "the local broker refused it: " + a.err.Error()
 	if r, ok := errors.AsType[*conn.Refusal](a.err); ok && (r.Cause != conn.Unavailable || overdue) {
 		a.err, a.rejected = nil, why
+		if !displaces { // the next message gets the same time
+			a.hold.since = time.Time{}
+		}
 		x.r.noteDeadLetter(a.entry.Message.Topic, why)
 	} else {
 		x.r.noteSetAside(a.entry.Message.Topic, why)
 	}
+}
+
+// displacesOthers reports whether the inbox is nearly full, and other topics have passed while that of h was refused. A full inbox
+// stops them too. Without other topics that is better than dead letters: the remote broker keeps the messages.
+func (x *inbox) displacesOthers(h *hold) bool {
+	stats := x.spool.Stats()
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if h.since.IsZero() {
+		h.accepts = x.direct
+	}
+	return x.direct > h.accepts && x.holds.nearlyFull(stats, int64(x.r.spec.Buffered))
 }

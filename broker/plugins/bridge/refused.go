@@ -61,7 +61,7 @@ func (o *outbox) refusedForNow(it *item, a packet.Ack, now time.Time) {
 		o.setAside(it)
 		return
 	}
-	patience, awaitsQuota := o.b.set.timing.Refusal, a.Code == mqtt.QuotaExceeded && !o.nearlyFull(it.from)
+	patience, awaitsQuota := o.b.set.timing.Refusal, a.Code == mqtt.QuotaExceeded && !o.holds.nearlyFull(it.from.Spool().Stats(), int64(o.b.spec.Buffered))
 	if awaitsQuota {
 		patience = o.b.set.timing.Quota
 	}
@@ -81,12 +81,6 @@ func (o *outbox) refusedForNow(it *item, a packet.Ack, now time.Time) {
 	h.accepts = o.search.accepts
 	o.b.noteSetAside(it.Message.Topic, why)
 	o.setAside(it)
-}
-
-// nearlyFull reports whether a spool, or the holds, have reached three quarters of a limit. A topic that waits for long would then block all others.
-func (o *outbox) nearlyFull(src *source) bool {
-	x, most := src.Spool().Stats(), int64(o.b.spec.Buffered)
-	return x.MaxBytes > 0 && x.Bytes >= x.MaxBytes/4*3 || most > 0 && x.Entries >= most/4*3 || o.holds.waiting >= o.holds.maxWaiting()/4*3
 }
 
 // noteSetAside counts a refusal after which a topic waits, and logs one each minute.

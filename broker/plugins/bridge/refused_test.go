@@ -284,6 +284,42 @@ func TestBridge_UndeliverableIncomingIsDeadLetter(t *testing.T) {
 	p.wait("one dead letter", func(r bridge.Row) bool { return r.DeadLetters == 1 && r.SetAside == 0 })
 }
 
+// TestBridge_ReservedIncomingIsDeadLetter: without its remote prefix, a name can begin with a $ that no pattern has opened.
+func TestBridge_ReservedIncomingIsDeadLetter(t *testing.T) {
+	remote := brokertest.Start(t, brokertest.Options{})
+	local, p := start(t, brokertest.Options{}, remote.Addr, "topic.1=* in 1 $empty r/")
+	p.wait("up", isUp)
+	sub := subscriber(local, "good")
+	send(t, remote, "r/$odd/x=1")
+	for range 2 {
+		send(t, remote, "r/good=1")
+		sub.Take()
+		p.wait("a dead letter", func(r bridge.Row) bool { return r.DeadLetters == 1 && r.SetAside+r.Dropped == 0 })
+		local.Admin("spool retry name=bridge.br.incoming")
+	}
+}
+
+// TestBridge_RefusedTopicDoesNotFillInbox: an incoming topic that waits makes room before the inbox stops the others, but only if
+// there are others.
+func TestBridge_RefusedTopicDoesNotFillInbox(t *testing.T) {
+	t.Parallel()
+	remote := brokertest.Start(t, brokertest.Options{})
+	p := newPlugin(t, remote.Addr, "mqtt_version=5", "restart_timeout=1", "topic.1=* in 1", "max_bytes=100KB")
+	p.set = append(p.set, "bridge.tcp.full="+nowhere, "bridge.tcp.full.topic.1=odd out 1", "bridge.tcp.full.max_bytes=2000")
+	p.timing.Refusal = time.Millisecond
+	local := startWith(t, brokertest.Options{}, p)
+	send(t, local, "odd=1000", "odd=1000")
+	since, good := p.wait("up", isUp).Since, subscriber(local, "good")
+	send(t, remote, series("odd", 10000, 10007)...)
+	failed := p.wait("all set aside", func(r bridge.Row) bool { return r.SetAside == 8 }).Errors
+	p.wait("retries", func(r bridge.Row) bool { return r.Errors > failed+1 && r.DeadLetters == 0 })
+	send(t, remote, "good=1")
+	good.Take()
+	if r := p.wait("room", func(r bridge.Row) bool { return r.DeadLetters > 0 && r.SetAside < 8 }); !r.Since.Equal(since) {
+		t.Errorf("the bridge has reconnected: %+v", r)
+	}
+}
+
 // TestBridge_QuotaDoesNotFillSpool: a topic that waits for its quota makes room before the spool refuses the publishers of others.
 func TestBridge_QuotaDoesNotFillSpool(t *testing.T) {
 	t.Parallel()

@@ -105,6 +105,31 @@ func TestTenant_LargeIncomingMessage(t *testing.T) {
 	}
 }
 
+// TestTenant_IncomingMessageAboveLimit: a message that a tenant may never publish becomes a dead letter, also at a retry, and
+// does not block the bridge.
+func TestTenant_IncomingMessageAboveLimit(t *testing.T) {
+	var many []byte
+	for range 1001 {
+		many = append(many, 0x26, 0, 1, 'k', 0, 1, 'v') // User Property
+	}
+	far := brokertest.Start(t, brokertest.Options{})
+	b, p := start(t, brokertest.Options{Set: []string{"listener.tcp.default.mountpoint=acme"}},
+		far.Addr, "topic.1=* in 1 retain", "mountpoint=acme", "mqtt_version=5")
+	p.wait("up", isUp)
+	sub, pub := subscriber(b, "t/#"), subscriber(far, "x")
+	b.Tenants.Update(map[string]*tenancy.Limits{"acme": new(tenancy.NoLimits())})
+	pub.Publish(packet.Publish{Topic: "t/properties", QoS: 1, Properties: many})
+	pub.Publish(packet.Publish{Topic: "t/" + strings.Repeat("x", tenancy.MaxKey), QoS: 1, Retain: true, Payload: []byte("x")})
+	for range 2 {
+		p.wait("two dead letters", func(r bridge.Row) bool { return r.DeadLetters == 2 && r.SetAside == 0 })
+		pub.Publish(packet.Publish{Topic: "t/small", QoS: 1})
+		if got := sub.Take().Topic; got != "t/small" {
+			t.Fatalf("got %.20s", got)
+		}
+		b.Admin("spool retry name=bridge.br.incoming")
+	}
+}
+
 // TestTenant_RemoteIgnoresWindow: if a remote broker does not wait for acknowledgements, the pauses of a tenant's bridge neither
 // lose nor reorder any.
 func TestTenant_RemoteIgnoresWindow(t *testing.T) {
