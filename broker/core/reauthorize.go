@@ -370,7 +370,7 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 	if refusedTo != nil {
 		why = mqtt.DropNoPermission
 	}
-	var batch store.Batch
+	var batch, moving store.Batch // batch is submitted with the lock held, or it could undo the client's next SUBSCRIBE
 	var moved []mqtt.Queued
 	c.Lock()
 	st := c.Session()
@@ -400,8 +400,9 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 		if st.LastPut() != record { // it may be large, so the caller waits for a commit behind it
 			st.PutSubscription(&batch, sent, false)
 		}
+		stored := b.submit(&batch)
 		c.Unlock()
-		return false, <-b.submit(&batch)
+		return false, <-stored
 	}
 	if stays {
 		st.Subscribed(sent, *sub)
@@ -417,7 +418,7 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 		c.StoreAhead(old, &batch, changed...)
 		b.Router.Unsubscribe(key.Mountpoint, old, c)
 		if old.ShareName != "" {
-			moved = c.Leaving(st.UnsentOf([]mqtt.Share{{Name: old.ShareName, Filter: old.Filter}}, &batch), why, &batch)
+			moved = c.Leaving(st.UnsentOf([]mqtt.Share{{Name: old.ShareName, Filter: old.Filter}}, &moving), why, &moving)
 		}
 		if sub != nil {
 			b.Router.Subscribe(key.Mountpoint, *sub, c, st.Persistent())
@@ -434,14 +435,15 @@ func (b *Broker) resubscribe(c *registry.Client, refusedTo *registry.Info, sent 
 	if sub != nil {
 		st.PutSubscription(&batch, topic.Join(sub.ShareName, sub.Filter), topic.Join(sub.ShareName, sub.Filter) != sent)
 	}
+	stored := b.submit(&batch)
 	c.Unlock()
-	flush := b.Registry.HandOverOrDrop(time.Now(), c, moved, why, &batch)
-	done := b.submit(&batch)
+	flush := b.Registry.HandOverOrDrop(time.Now(), c, moved, why, &moving)
+	done := b.submit(&moving)
 	flush()
 	if old.ShareName != "" && !stays {
 		c.PassOn(mqtt.Share{Name: old.ShareName, Filter: old.Filter}, true)
 	}
-	return true, <-done
+	return true, cmp.Or(<-stored, <-done)
 }
 
 // subscribedSince reports whether a session had no subscription to a filter when info was taken. A refusal is then not about its present one.
