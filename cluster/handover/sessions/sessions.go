@@ -163,11 +163,22 @@ func (s *Sessions) send(x *ownership.Send) {
 // admit gets the session for the registration that is next. Called with the table's lock held.
 func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 	c := s.Table.Ownership(reg.name)
-	reg.confirmed = reg.confirmed || !c.Will || !s.Wills.MayHaveSuccessor()
-	if (s.Wills.Expects(reg.name) || !reg.confirmed) && !s.Node.Stopped() {
-		commits := !reg.confirmed
-		s.Node.Go(func() { s.admitAfterWill(reg, a, commits) })
+	switch {
+	case s.Node.Stopped():
+	case s.Wills.Expects(reg.name): // the packets of the present connection wait for a will
+		s.Node.Go(func() {
+			s.Wills.AwaitExpected(reg.name)
+			s.admitLater(reg, a, false)
+		})
 		return
+	case c.Will && !reg.confirmed && s.Wills.MayHaveSuccessor(): // the CONNECT may have waited in its socket during a halt
+		s.Node.Go(func() {
+			s.Node.Committed(s.Node.Commit(&store.Batch{}))
+			s.admitLater(reg, a, true)
+		})
+		return
+	default:
+		reg.confirmed = true
 	}
 	reg.epoch = a.Epoch
 	reg.known, reg.discarded, reg.bypassed, reg.volatile = c.Stamp, false, false, false
@@ -208,16 +219,11 @@ func (s *Sessions) admit(reg *registration, a *ownership.Admit) {
 	})
 }
 
-// admitAfterWill is admit while the packets of the client's present connection wait for a will. With commits, it first finds out
-// whether this node has a successor: the CONNECT may have waited in its socket during a halt.
-func (s *Sessions) admitAfterWill(reg *registration, a *ownership.Admit, commits bool) {
-	if commits {
-		s.Node.Committed(s.Node.Commit(&store.Batch{}))
-	}
-	s.Wills.AwaitExpected(reg.name)
+// admitLater is admit after a wait. committed says that a commit has just shown whether this node has a successor.
+func (s *Sessions) admitLater(reg *registration, a *ownership.Admit, committed bool) {
 	s.Table.Lock()
 	defer s.Table.Unlock()
-	reg.confirmed = true
+	reg.confirmed = committed
 	if c := s.Table.Ownership(reg.name); c.Stamp.Compare(a.Latest) > 0 {
 		a = &ownership.Admit{Epoch: max(a.Epoch, c.Stamp.Epoch+1), Owner: c.Node, Latest: c.Stamp}
 	}
