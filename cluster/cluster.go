@@ -83,12 +83,16 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	}
 	n := local.New(p)
 	c = &Cluster{node: n}
+	rejoins, err := recovery.Identify(n)
+	if err != nil {
+		return nil, err
+	}
 	if c.table, err = table.Open(n); err != nil {
 		return nil, err
 	}
 	p.Registry.ClusterShares = c.table
 	p.Router.Retained().LimitTopics(c.table.MayAddRecord)
-	if n.Rejoined {
+	if rejoins {
 		b.ForgetWills()
 	}
 	c.calls = call.New(call.Config{Self: n.Self, Context: n.Context, Go: n.Go,
@@ -137,7 +141,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	p.Router.Join(c.local, c.retained, n.LastID())
 	r := p.Registry
 	r.Coordinator, r.Elsewhere, r.Part, r.Publish = c.sessions, c.migrator.Elsewhere, c.part, c.wills.Publish
-	r.RemoteTakers = routes.NewTakers(n, c.calls, c.migrator.LacksRoutes).Ask
+	r.RemoteTakers = routes.NewTakers(n, c.calls, func() bool { return c.members.AwaitsRestores() || c.migrator.LacksRoutes() }).Ask
 	r.Lifecycle.Cluster = c.wills.Lifecycle()
 	r.Subscribe = func(x *registry.Client, sub mqtt.Subscription) {
 		p.Router.Subscribe(x.Key().Mountpoint, sub, x, x.Session().Persistent())

@@ -146,12 +146,14 @@ func TestLeave_Back(t *testing.T) {
 	})
 }
 
-// TestLeave_BackWithHandoffQueue: a node that was taken out drops its handoff queues when it joins again, and accounts for
-// them.
+// TestLeave_BackWithHandoffQueue: a node that was removed delivers its handoff queues when it joins again, and accounts for
+// the messages that no persistent session wants.
 func TestLeave_BackWithHandoffQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := clustertest.Start(t, 3)
-		_, pub := scenario.ConnectPair(x, 1, 3)
+		gone, _ := x.Node(2).Connect(packet.Connect{ClientID: "gone", CleanStart: true})
+		gone.Subscribe(mqtt.ExactlyOnce, "a")
+		c, pub := scenario.ConnectPair(x, 1, 3)
 		scenario.Isolate(x, 3)
 		scenario.PublishEach(t, pub, "x")
 		x.Node(3).Kill()
@@ -160,7 +162,38 @@ func TestLeave_BackWithHandoffQueue(t *testing.T) {
 			t.Fatal(err)
 		}
 		x.Node(3).Start()
+		scenario.Expect(t, c, "x")
 		scenario.ExpectAtRest(t, x, 3)
+	})
+}
+
+// TestLeave_Undecided: a node that may have left accepts no client, and completes the leave when etcd answers. One that has
+// not asked etcd stays.
+func TestLeave_Undecided(t *testing.T) {
+	scenario.ThreeNodes(t, "no answer", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		n := x.Node(3)
+		n.LeaveUnanswered.Store(true)
+		if err := n.Leave(); err == nil || !strings.Contains(err.Error(), "etcd has not answered") {
+			t.Fatalf("got %v", err)
+		}
+		scenario.Sleep(time.Minute)
+		if n.Cluster.Permits(packet.TypeConnect) == nil || n.Cluster.Permits(packet.TypePublish) == nil {
+			t.Error("the node is open again")
+		}
+		n.LeaveUnanswered.Store(false)
+		scenario.Sleep(5 * time.Second)
+		if got := len(x.Node(1).Cluster.Members()); got != 2 {
+			t.Errorf("%d members", got)
+		}
+	})
+	scenario.ThreeNodes(t, "not asked", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		x.Node(3).Blind(true)
+		if err := x.Node(3).Leave(); err == nil || !strings.Contains(err.Error(), "etcd is unreachable") {
+			t.Fatalf("got %v", err)
+		}
+		x.Node(3).Blind(false)
+		scenario.Sleep(time.Minute)
+		scenario.ExpectNewSession(t, x.Node(3))
 	})
 }
 

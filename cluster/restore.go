@@ -1,14 +1,20 @@
 package cluster
 
 import (
+	"errors"
+	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/gossip/routes"
+	"github.com/lunemq/lunemq/cluster/gossip/table"
+	"github.com/lunemq/lunemq/cluster/handover/recovery"
 	"github.com/lunemq/lunemq/cluster/handover/wills"
+	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
-// PrepareRestore prepares a backup of the time made for the start of a new member. It deletes the records and messages
+// PrepareRestore prepares a backup of the time made for the start of a new member. It deletes the records
 // about other nodes, and returns their number. See store.IsRestored for what stays. It marks the retained messages and wills,
 // so that they do not undo what a surviving cluster has changed since.
 func PrepareRestore(st store.Store, made time.Time) (deleted int, err error) {
@@ -33,23 +39,19 @@ func PrepareRepaired(st store.Store) (deleted int, err error) {
 func prepareNewMember(st store.Store, made time.Time, b *store.Batch) (deleted int, err error) {
 	b.Sync = true
 	before := len(b.Ops)
-	err = st.Sessions(func(r *store.Session) bool {
-		if store.IsHandoffQueue(r.Key) {
-			b.Add(store.Op{Kind: store.DeleteSession, Key: r.Key})
+	err = st.Records("", func(name string, _ []byte) bool {
+		if !store.IsRestored(name) && !strings.HasPrefix(name, format.Draft) { // the start deletes such an incomplete copy of a session
+			b.DropRecord(name)
 		}
 		return true
 	})
-	if err == nil {
-		err = st.Records("", func(name string, _ []byte) bool {
-			if !store.IsRestored(name) {
-				b.DropRecord(name)
-			}
-			return true
-		})
+	if err != nil {
+		return 0, err
 	}
 	deleted = len(b.Ops) - before
+	old, err := table.Stored(st)
 	if err == nil {
-		err = routes.MarkBackup(st, made, b)
+		err = errors.Join(routes.MarkBackup(st, old, made, b), members.MarkBackup(st, b), recovery.InheritHandoffQueues(st, old, b))
 	}
 	if err != nil {
 		return 0, err

@@ -157,18 +157,17 @@ func (r repair) salvage(ctx context.Context, dir string, replicated bool) error 
 	clusterDir := filepath.Join(r.data, datadir.Cluster)
 	_, err = os.Stat(clusterDir)
 	newMember := replicated || err == nil && report.Inexact
-	var peerMessages int
-	if newMember {
-		x, err := datadir.VerifyStore(ctx, report.Dir, func(d *pebblestore.Store) (err error) {
-			if _, err = cluster.PrepareRepaired(d); err == nil {
-				report.Kept, err = d.Verify(ctx)
+	if newMember || report.Inexact {
+		_, err := datadir.VerifyStore(ctx, report.Dir, func(d *pebblestore.Store) error {
+			err := datadir.ForgetInbound(d)
+			if err == nil && newMember {
+				_, err = cluster.PrepareRepaired(d)
 			}
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		peerMessages = x.Messages - report.Kept.Messages
 	}
 	if err := copyOwner(r.data, dir, report.Dir); err != nil {
 		return err
@@ -183,9 +182,6 @@ func (r repair) salvage(ctx context.Context, dir string, replicated bool) error 
 	}
 	for _, text := range report.Lost {
 		fmt.Fprintln(r.out, "Lost:", text)
-	}
-	if peerMessages > 0 {
-		fmt.Fprintln(r.out, "Lost: messages queued for other nodes:", peerMessages)
 	}
 	switch {
 	case report.Inexact:

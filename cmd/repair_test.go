@@ -38,7 +38,7 @@ func writeStore(t *testing.T, dir string) {
 		}
 	}
 	queue(mqtt.SessionKey{ClientID: "device"}, 100)
-	queue(mqtt.SessionKey{Mountpoint: store.InternalMountpoint, ClientID: "peer"}, 1)
+	b.Add(store.Op{Kind: store.PutInbound, Key: mqtt.SessionKey{ClientID: "device"}, PacketID: 9})
 	s.Commit(&b, func(error) {})
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -109,6 +109,15 @@ func TestStoreRepair(t *testing.T) {
 		t.Errorf("set aside: %v", got)
 	}
 	repairs(t, data, "", 0, "No damage found")
+	if _, err := datadir.VerifyStore(t.Context(), filepath.Join(data, datadir.Store), func(d *pebblestore.Store) error {
+		ids, err := d.Queue(mqtt.SessionKey{ClientID: "device"}, 0, func(store.Entry) bool { return false })
+		if len(ids) > 0 {
+			t.Errorf("the client may have released the packet identifiers %v", ids)
+		}
+		return err
+	}); err != nil {
+		t.Error(err)
+	}
 	r := e2etest.Serve(t, e2etest.Quickstart, append(e2etest.AnyPort, "acl.acl_file="+e2etest.Path("conf/quickstart.acl"), "data_dir="+data)...)
 	r.Says("session show --client_id", "device")
 	r.Says("store repair", "lunemq store repair does this")
@@ -136,7 +145,7 @@ func TestStoreRepair_Cluster(t *testing.T) {
 		}
 		return data
 	}
-	newMember := []string{"queued for other nodes: 1", "as a new member"}
+	newMember := []string{"as a new member"}
 	for _, c := range []struct {
 		replicas bool
 		flag     string

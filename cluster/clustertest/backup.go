@@ -10,7 +10,7 @@ import (
 	"github.com/lunemq/lunemq/cluster"
 )
 
-// Backup has the sessions, without their messages, the spools, the retained messages and the records of a node.
+// Backup has the content of a node's store.
 type Backup struct {
 	made    time.Time
 	content store.Batch
@@ -20,13 +20,12 @@ type Backup struct {
 func (n *Node) Backup() *Backup {
 	x := &Backup{made: time.Now()}
 	err := errors.Join(n.Store.Sessions(func(s *store.Session) bool {
-		if x.content.AddSession(s); store.IsSpool(s.Key) || store.IsBacklog(s.Key) {
-			if _, err := n.Store.Queue(s.Key, 0, func(e store.Entry) bool {
-				x.content.Add(store.Op{Kind: store.Append, Key: s.Key, Entry: e})
-				return true
-			}); err != nil {
-				n.nodes.t.Error(err)
-			}
+		x.content.AddSession(s)
+		if _, err := n.Store.Queue(s.Key, 0, func(e store.Entry) bool {
+			x.content.Add(store.Op{Kind: store.Append, Key: s.Key, Entry: e})
+			return true
+		}); err != nil {
+			n.nodes.t.Error(err)
 		}
 		return true
 	}), n.Store.Retained(func(m *mqtt.Message) bool {

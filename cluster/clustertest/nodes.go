@@ -79,6 +79,8 @@ type Nodes struct {
 type Node struct {
 	// AssumesQuorum is the result of cluster.Parts.AssumesQuorum.
 	AssumesQuorum atomic.Bool
+	// LeaveUnanswered makes membership.Directory.Leave fail as if its answer was lost.
+	LeaveUnanswered atomic.Bool
 
 	*brokertest.Broker
 	Cluster *cluster.Cluster
@@ -195,6 +197,9 @@ func (n *Node) Blind(is bool) { n.nodes.book.Cut(n.Name, is) }
 
 // EmptyEtcd is memory.Book.LoseRegisters.
 func (x *Nodes) EmptyEtcd() { x.book.LoseRegisters() }
+
+// LoseEtcd is memory.Book.Clear: the nodes form a new cluster when they start again.
+func (x *Nodes) LoseEtcd() { x.book.Clear() }
 
 // Heal undoes Cut and Slow.
 func (x *Nodes) Heal() {

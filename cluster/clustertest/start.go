@@ -67,7 +67,7 @@ func (n *Node) start(refusal error) error {
 		machine.accepting = func() {}
 	}
 	shipped := node.New(node.Options{Adjust: n.adjust, Attached: n.attached,
-		OpenDirectory: func() membership.MachineDirectory { return directory{n.dir, x.o.Failover > 0, refusal} }})
+		OpenDirectory: func() membership.MachineDirectory { return directory{n.dir, n, x.o.Failover > 0, refusal} }})
 	b := brokertest.NewNode(x.t, brokertest.Options{Plugins: plugins, Set: n.settings()}, brokertest.Node{
 		System: machine, Sockets: machine, Cluster: withStore{shipped, n}, Dial: n.TryDial})
 	go func() { started <- b.Host.Start(context.Background()) }()
@@ -142,6 +142,7 @@ func (c withStore) OpenStore(context.Context, pebblestore.Options) (store.Store,
 // directory registers the store of the test as replicated, or refuses its node.
 type directory struct {
 	*memory.Directory
+	node       *Node
 	replicated bool
 	refusal    error
 }
@@ -156,6 +157,14 @@ func (d directory) Announce(ctx context.Context, m membership.Member) error {
 		return err
 	}
 	return d.Directory.Announce(ctx, m)
+}
+
+// Leave implements membership.Directory.
+func (d directory) Leave(ctx context.Context, id membership.Node) error {
+	if d.node.LeaveUnanswered.Load() {
+		return membership.ErrUnreachable
+	}
+	return d.Directory.Leave(ctx, id)
 }
 
 // system is the machine of a node.

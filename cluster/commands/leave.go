@@ -52,7 +52,7 @@ func (c *Commands) leave(ctx context.Context, x *admin.Call, stop func()) (admin
 	}
 	text, endReport := c.outcome(c.Node.Self), c.report(time.Duration(every)*time.Second, x.Progress)
 	defer endReport()
-	if err := c.depart(ctx, x.Bool("kill_sessions", false), force); err != nil {
+	if err := c.depart(ctx, x.Bool("kill_sessions", false), force, stop); err != nil {
 		return nil, err
 	}
 	defer time.AfterFunc(100*time.Millisecond, stop) // the answer goes first
@@ -143,19 +143,23 @@ func leaves(ctx context.Context, d membership.Directory, id membership.Node) boo
 }
 
 // depart moves the sessions of this node, and takes it off the list of members. After an error the node continues with
-// the sessions that it still has.
-func (c *Commands) depart(ctx context.Context, kill, force bool) error {
+// the sessions that it still has. After errUndecided it stays closed, and calls stop if it turns out to have left.
+func (c *Commands) depart(ctx context.Context, kill, force bool, stop func()) (err error) {
 	n := c.Node
 	select {
-	case c.departing <- struct{}{}: // an earlier command may not have noticed yet that it was broken off
-		defer func() { <-c.departing }()
+	case c.departing <- struct{}{}: // an earlier command may not have noticed yet that it was interrupted
+		defer func() {
+			if err != errUndecided {
+				<-c.departing
+			}
+		}()
 	case <-ctx.Done():
-		return errors.New("this node is already leaving: another cluster leave is running")
+		return errors.New("this node is already leaving: another cluster leave is running, or waits for etcd")
 	}
 	if _, is := n.Directory.View().Member(n.Self); !is {
 		return nil
 	}
-	err := c.mayDepart(ctx, kill)
+	err = c.mayDepart(ctx, kill)
 	if running, down := c.others(); err == nil && !force && len(down) > len(running) {
 		err = errors.New(outnumbered(down))
 	}
@@ -167,24 +171,64 @@ func (c *Commands) depart(ctx context.Context, kill, force bool) error {
 	if err == nil {
 		err = c.empty(ctx, paused, force)
 	}
-	if err == nil {
-		err = strike(ctx, n.Directory, n.Self)
+	for err == nil && !n.Directory.View().Reachable {
+		if !n.Sleep(ctx, pause) {
+			err = errors.New("etcd is unreachable, so this node cannot leave: start its other members (doctor lists them), and run the command again")
+		}
 	}
 	if err == nil {
+		if err = strike(ctx, n.Directory, n.Self); isUndecided(err) {
+			n.Go(func() { c.decideLeave(stop) })
+			return errUndecided
+		}
+	}
+	c.endLeave(err)
+	if errors.Is(err, membership.ErrNeeded) {
+		return fmt.Errorf("%w. Use --yes to leave anyway", err)
+	}
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+		n.Log.Warn("cluster: cluster leave was interrupted; this node stays and accepts clients again", "sessions_left", n.Registry.Len())
+	}
+	return err
+}
+
+var errUndecided = errors.New("etcd has not answered whether this node has left; it has no sessions any more, refuses clients, and stops when etcd confirms it")
+
+// isUndecided reports whether a node may have left in spite of an error of strike.
+func isUndecided(err error) bool {
+	return errors.Is(err, membership.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded)
+}
+
+// decideLeave continues depart after errUndecided. If the node accepted messages meanwhile, it might stop without passing them on.
+func (c *Commands) decideLeave(stop func()) {
+	defer func() { <-c.departing }()
+	n := c.Node
+	err := n.Directory.Leave(n.Context, n.Self)
+	for isUndecided(err) && n.Sleep(n.Context, local.Patience) {
+		err = n.Directory.Leave(n.Context, n.Self)
+	}
+	switch {
+	case n.Stopped():
+	case err == nil || errors.Is(err, membership.ErrUnknown):
+		c.endLeave(nil)
+		go stop() // which waits for this goroutine
+	default:
+		n.Log.Warn("cluster: this node could not leave; it stays and accepts clients again", "err", err)
+		c.endLeave(err)
+	}
+}
+
+// endLeave is called with the result of a leave.
+func (c *Commands) endLeave(err error) {
+	n := c.Node
+	if err == nil {
 		n.Log.Info("cluster: this node has left and is stopping")
-		return nil
+		return
 	}
 	if _, member := n.Directory.View().Member(n.Self); member {
 		c.Members.SetLeaving(false)
 	}
 	c.spools.Abort()
-	if errors.Is(err, membership.ErrNeeded) {
-		return fmt.Errorf("%w. Use --yes to leave anyway", err)
-	}
-	if errors.Is(ctx.Err(), context.Canceled) {
-		n.Log.Warn("cluster: cluster leave was interrupted; this node stays and accepts clients again", "sessions_left", n.Registry.Len())
-	}
-	return err
 }
 
 // strike takes a node off the list of members. Only the deadline of ctx ends it: after a cancellation it would be

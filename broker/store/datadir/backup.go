@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/shared"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
@@ -97,6 +98,35 @@ func VerifyStore(ctx context.Context, dir string, f func(*pebblestore.Store) err
 	return x, errors.Join(err, d.Close())
 }
 
+// ForgetInbound deletes the packet identifiers of unreleased QoS 2 messages from a store that has gone back in time. Their clients may
+// have released them since, and the next messages with these identifiers would be acknowledged and discarded as duplicates.
+//
+// Spec: MQTT 5.0 §4.3.3 [MQTT-4.3.3-10].
+func ForgetInbound(st store.Store) error {
+	var keys []mqtt.SessionKey
+	if err := st.Sessions(func(s *store.Session) bool {
+		if s.Key.Mountpoint != store.InternalMountpoint {
+			keys = append(keys, s.Key)
+		}
+		return true
+	}); err != nil {
+		return err
+	}
+	b := store.Batch{Sync: true}
+	for _, key := range keys {
+		ids, err := st.Queue(key, 0, func(store.Entry) bool { return false })
+		if err != nil {
+			return err
+		}
+		for _, id := range ids {
+			b.Add(store.Op{Kind: store.DropInbound, Key: key, PacketID: id})
+		}
+	}
+	done := make(chan error, 1)
+	st.Commit(&b, func(err error) { done <- err })
+	return <-done
+}
+
 // RestoreHooks are called before a backup replaces the present data. Their errors cancel the restore.
 type RestoreHooks struct {
 	// Check is broker.RestoreChecker.CheckRestore.
@@ -143,7 +173,9 @@ func Restore(ctx context.Context, data, from string, replace bool, out io.Writer
 	}
 	deleted := 0
 	x, err := VerifyStore(ctx, fresh, func(d *pebblestore.Store) (err error) {
-		deleted, err = hooks.Prepare(d, info.Made)
+		if err = ForgetInbound(d); err == nil {
+			deleted, err = hooks.Prepare(d, info.Made)
+		}
 		return err
 	})
 	if err != nil {

@@ -50,7 +50,8 @@ type Members struct {
 	mesh     *link.Mesh
 	peers    atomic.Pointer[map[membership.Node]*peer.Peer] // replaced under the table's lock
 	split    atomic.Pointer[split]
-	retiring sync.Map // of *peer.Peer by node, from Events.Removed until Retire
+	restored atomic.Pointer[restored] // see AwaitsRestores
+	retiring sync.Map                 // of *peer.Peer by node, from Events.Removed until Retire
 
 	view     *membership.View
 	saved    []byte                       // the record format.Members
@@ -67,7 +68,7 @@ func New(links *peer.Links) (*Members, error) {
 	n := links.Node
 	m := &Members{node: n, table: links.Table, links: links, view: &membership.View{},
 		gone: map[membership.Node]struct{}{}}
-	if err := m.restoreMembers(); err != nil {
+	if err := errors.Join(m.restoreMembers(), m.readRestored()); err != nil {
 		return nil, err
 	}
 	m.peers.Store(&map[membership.Node]*peer.Peer{})
@@ -213,6 +214,7 @@ func (m *Members) update() error {
 	m.view = m.node.Directory.View()
 	if m.view != before {
 		m.saveMembers()
+		m.endRestore()
 	}
 	var list []link.Peer
 	for _, x := range m.view.Members {

@@ -151,6 +151,14 @@ func logName(n membership.Node, class int) string {
 	return format.NodeName(format.LinkMark, n) + string([]byte{byte(class)})
 }
 
+// parseLogName undoes logName, and reports whether name is a result of it.
+func parseLogName(name string) (n membership.Node, class int, valid bool) {
+	r := format.Read([]byte(name))
+	letter := r.Byte()
+	n, class = membership.Node(r.Uint64()), int(r.Byte())
+	return n, class, letter == format.LinkMark[0] && r.Complete()
+}
+
 // markName returns the name of the mark of a mountpoint's messages from a peer.
 func markName(n membership.Node, class int, mountpoint string) string {
 	return logName(n, class) + "/" + mountpoint

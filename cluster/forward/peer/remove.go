@@ -7,6 +7,7 @@ import (
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/stream"
+	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
@@ -49,6 +50,43 @@ func (p *Peer) Remove(last *store.Batch, take func(m *mqtt.Message, to Address, 
 	for _, ch := range all {
 		ch.passFences()
 	}
+}
+
+// RenameQueues adds to b what gives each handoff queue with messages to a node that does not exist, and deletes the other queues.
+// It returns these nodes by the former ones. No Peer may use the store.
+func RenameQueues(st store.Reader, b *store.Batch) (renamed map[membership.Node]membership.Node, err error) {
+	var queues []mqtt.SessionKey
+	if err := st.Sessions(func(s *store.Session) bool {
+		if store.IsHandoffQueue(s.Key) {
+			queues = append(queues, s.Key)
+		}
+		return true
+	}); err != nil {
+		return nil, err
+	}
+	renamed = map[membership.Node]membership.Node{}
+	for _, key := range queues {
+		empty := true
+		if _, err := st.Queue(key, 0, func(store.Entry) bool {
+			empty = false
+			return false
+		}); err != nil {
+			return nil, err
+		}
+		was, class, valid := parseLogName(key.ClientID)
+		if empty || !valid {
+			b.Add(store.Op{Kind: store.DeleteSession, Key: key})
+			continue
+		}
+		if renamed[was] == 0 {
+			renamed[was] = membership.NewNode()
+			b.PinRecord(format.NodeName(format.Peer, renamed[was]), nil)
+		}
+		to := mqtt.SessionKey{Mountpoint: key.Mountpoint, ClientID: logName(renamed[was], class)}
+		b.Add(store.Op{Kind: store.MoveQueue, Key: key, Session: &store.Session{Key: to, Expiry: store.Forever}})
+		b.Admitted = true // the messages only change their place
+	}
+	return renamed, nil
 }
 
 // redirect finds new receivers for messages, in order, and waits for the commits.

@@ -44,12 +44,8 @@ type merged struct {
 }
 
 // MarkBackup adds to b the records that keep a store, restored from a backup of the time made, from overwriting or
-// reviving retained messages on other nodes. It reads the cluster's records in st, which b may delete before.
-func MarkBackup(st store.Reader, made time.Time, b *store.Batch) error {
-	logs, err := table.Stored(st)
-	if err != nil {
-		return err
-	}
+// reviving retained messages on other nodes. It reads the cluster's records in st, which b may delete before; logs is its table.Stored.
+func MarkBackup(st store.Reader, logs *gossip.Memory, made time.Time, b *store.Batch) error {
 	x, err := readBackup(st) // the backup may be of a store that had been restored itself
 	if err != nil {
 		return err

@@ -35,8 +35,8 @@ type (
 	}
 )
 
-// NewTakers returns Takers that handle call.Takers. lacksRoutes reports whether a node that runs may have members of which
-// this one does not know yet.
+// NewTakers returns Takers that handle call.Takers. lacksRoutes reports whether a node that runs, or is yet to be restored, may have
+// members of which this one does not know yet.
 func NewTakers(n *local.Node, calls *call.Calls, lacksRoutes func() bool) *Takers {
 	t := &Takers{n, calls, lacksRoutes}
 	calls.Handle(call.Takers, t.serve)

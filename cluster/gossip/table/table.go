@@ -78,9 +78,6 @@ type Table struct {
 // Open reads the records from the store. If the node runs alone, it raises n.Incarnation above the incarnations in the
 // store.
 func Open(n *local.Node) (*Table, error) {
-	if err := renew(n); err != nil {
-		return nil, err
-	}
 	disk, err := openRecords(n.Store)
 	if err != nil {
 		return nil, err

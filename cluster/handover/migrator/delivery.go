@@ -237,7 +237,7 @@ func (m *Migrator) pass(now time.Time, to membership.Node, client string, p forw
 // reroute takes a message for a node that has been removed, as Redirect takes those in its handoff queue. Called without a lock.
 func (m *Migrator) reroute(now time.Time, client string, p forwardHeader, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) {
 	switch {
-	case (p.orphaned != 0 || m.lostOwner(client, p)) && m.keepOrphan(client, p.orphaned, msg, p.delivery(d), b):
+	case (p.orphaned != 0 || m.lostOwner(client, p)) && m.keepOrphan(client, p.generation, p.orphaned, msg, p.delivery(d), b):
 	case p.rerouted:
 		m.drop(now, client, p, msg, b)
 	default:
@@ -293,7 +293,7 @@ func (m *Migrator) deliverOrPass(now time.Time, client string, p forwardHeader, 
 	claim, self := m.table.Lookup(client), m.node.Self
 	c, old := p.Delivery, p.salvaged || !p.operator && p.generation != claim.Generation
 	switch {
-	case claim.Node == 0 && m.lostOwner(client, p) && m.KeepOrphan(client, msg, p.delivery(d), b):
+	case claim.Node == 0 && m.lostOwner(client, p) && m.KeepOrphan(client, p.generation, msg, p.delivery(d), b):
 		return nil
 	case claim.Node == 0 && m.table.Lookup(client).Node != 0: // its owner has just rejoined
 		return m.deliverOrPass(now, client, p, msg, d, b)
@@ -322,7 +322,7 @@ func (m *Migrator) deliverOrPass(now time.Time, client string, p forwardHeader, 
 		if holder.Node != self {
 			return true, nil
 		}
-		return true, func() { m.keepLate(&remainder{Client: client, ID: holder.ID, Epoch: epochOf(claim)}, msg, how, b) }
+		return true, func() { m.keepLate(&remainder{Client: client, ID: holder.ID, Epoch: Epoch(claim.Facts)}, msg, how, b) }
 	})
 	if !found {
 		m.mu.Lock()

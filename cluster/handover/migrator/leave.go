@@ -45,7 +45,7 @@ func (w *worker) describe(ready *step, p *migration.Payload) bool {
 	}
 	empty := w.migrations.IsEmpty(w.session.key) // later messages are recorded, and leave passes them on
 	w.session.locked(func() {
-		w.session.generation, w.session.epoch = c.Generation, epochOf(c)
+		w.session.generation, w.session.epoch = c.Generation, Epoch(c.Facts)
 		p.Empty = empty && w.session.backlog == nil
 	})
 	ready.Message.Number, p.Sent, p.Revision = last, time.Now().UnixMilli(), w.migrator.node.Directory.View().Revision

@@ -23,12 +23,12 @@ import (
 )
 
 // KeepOrphan adds a message to b if its session has no owner, and reports whether it has. A message for a share group
-// is kept only if the group has no other member. Called without a lock.
+// is kept only if the group has no other member. generation is that of Salvage. Called without a lock.
 //
 // The session's node was removed from the cluster, and may rejoin with it. So orphans are forwarded when the session has an owner
 // again, and dropped after cluster.forget_after.
-func (m *Migrator) KeepOrphan(client string, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
-	return m.keepOrphan(client, 0, msg, d, b)
+func (m *Migrator) KeepOrphan(client string, generation gossip.Clock, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
+	return m.keepOrphan(client, generation, 0, msg, d, b)
 }
 
 // lostSessions are the sessions whose owners were removed a moment ago. The table cannot tell them from sessions that have ended,
@@ -84,11 +84,12 @@ func (m *Migrator) lostOwner(client string, p forwardHeader) bool {
 
 // keepPassed is KeepOrphan for a message with a forwardHeader.
 func (m *Migrator) keepPassed(client string, p forwardHeader, msg *mqtt.Message, b *store.Batch) bool {
-	return m.keepOrphan(client, p.orphaned, msg, mqtt.Delivery{QoS: msg.QoS, Retain: msg.Retain, Share: p.share, SubscriptionID: p.id}, b)
+	d := mqtt.Delivery{QoS: msg.QoS, Retain: msg.Retain, Share: p.share, SubscriptionID: p.id}
+	return m.keepOrphan(client, p.generation, p.orphaned, msg, d, b)
 }
 
 // keepOrphan implements KeepOrphan. since is remainder.Orphaned of the node that has kept the message so far, 0 = none.
-func (m *Migrator) keepOrphan(client string, since int64, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
+func (m *Migrator) keepOrphan(client string, generation gossip.Clock, since int64, msg *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
 	if d.Share != nil && m.hasOtherMember(client, *d.Share) {
 		return false
 	}
@@ -101,7 +102,8 @@ func (m *Migrator) keepOrphan(client string, since int64, msg *mqtt.Message, d m
 	defer m.mu.Unlock()
 	list := m.orphans[client]
 	if len(list) == 0 || list[len(list)-1].restored || since != 0 && since != list[len(list)-1].Orphaned {
-		list = append(list, &remainder{Client: client, ID: rand.Uint64(), UpTo: math.MaxUint64, Orphaned: cmp.Or(since, time.Now().Unix())})
+		list = append(list, &remainder{Client: client, ID: rand.Uint64(), Epoch: generation, UpTo: math.MaxUint64,
+			Orphaned: cmp.Or(since, time.Now().Unix())})
 		m.orphans[client] = list
 		m.chargeOrphans(list[len(list)-1])
 	}
@@ -216,7 +218,7 @@ func (m *Migrator) passOrphans(ctx context.Context, o *remainder, to *peer.Peer)
 		b := store.Batch{Admitted: true} // it removes as much as it adds
 		for _, e := range p.Entries {
 			e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // as in forward
-			header := forwardHeader{salvaged: true, orphaned: o.Orphaned}.of(e.Delivery)
+			header := forwardHeader{generation: o.Epoch, salvaged: true, orphaned: o.Orphaned}.of(e.Delivery)
 			m.pass(time.Now(), to.ID, o.Client, header, e.Message, e.Delivery, &b) // if that node is removed, they are orphans here again
 		}
 		if p.Through == o.UpTo {

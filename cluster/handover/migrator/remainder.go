@@ -346,7 +346,7 @@ func (m *Migrator) forwardEntries(r *remainder, ended bool, entries transfer.Ent
 	var shared []mqtt.Queued
 	for _, e := range entries {
 		if !ended {
-			if r.Orphaned == 0 && m.KeepOrphan(r.Client, e.Message, e.Delivery, &b) {
+			if r.Orphaned == 0 && m.KeepOrphan(r.Client, r.Epoch, e.Message, e.Delivery, &b) {
 				continue
 			}
 			e.Delivery.Separate = e.Delivery.SubscriptionID != 0 // the queue has an entry for each identifier

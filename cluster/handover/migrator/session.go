@@ -72,8 +72,8 @@ type session struct {
 	subsEpoch  uint64              // see resubscribe
 }
 
-// epochOf returns session.epoch for an ownership record.
-func epochOf(c table.Ownership) gossip.Clock { return max(c.Generation, c.Cleared) + 1 }
+// Epoch returns the generation to give to Salvage for a message that is for a session as it is now. Any later clean start discards the message.
+func Epoch(f table.Facts) gossip.Clock { return max(f.Generation, f.Cleared) + 1 }
 
 // recordedDelivery is a message that the session has queued while it was leaving, with the path on which it came.
 type recordedDelivery struct {

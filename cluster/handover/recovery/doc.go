@@ -36,5 +36,7 @@
 // A session that was released to the removed node counts as one of its sessions (migrator.Migrator.NextOwnerRemoved). The copy of one that
 // was coming from it is deleted: only that node knew whether the copy is current, and several members may have one.
 //
+// A node that comes back as a new member divides its own handoff queues in the same way (identity.go).
+//
 // Read first: recovery.go.
 package recovery

@@ -221,7 +221,6 @@ func TestRecovery_OwnerRejoins(t *testing.T) {
 				}
 				if how == "restored" {
 					x.Node(1).Restore(backup)
-					want = append(scenario.Numbers(5), "between") // a backup of clustertest has no queues
 				}
 				x.Node(1).Start()
 				if how == "later" {

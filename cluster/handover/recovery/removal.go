@@ -25,6 +25,8 @@ type removal struct {
 	groups   map[group][]string     // the members among its sessions
 	migrated map[string]bool        // the sessions in subs for which it only forwarded messages
 	records  []string               // the names of its pages in the store
+	// generations has migrator.Epoch of its sessions if the queue is inherited. They may live on, and have had a clean start long before.
+	generations map[string]gossip.Clock
 }
 
 type group struct {
@@ -38,6 +40,7 @@ type removalPage struct {
 	Subscriptions map[string][]byte          `cbor:"1,keyasint,omitempty"` // keys and values of table.Subscription
 	Lines         map[membership.Node]uint64 `cbor:"2,keyasint,omitempty"`
 	Migrated      map[string]bool            `cbor:"3,keyasint,omitempty"`
+	Generations   map[string]gossip.Clock    `cbor:"4,keyasint,omitempty"`
 }
 
 // subscriptionsPerPage bounds the size of a removalPage.
@@ -48,6 +51,7 @@ func (x *removal) add(record string, page removalPage) {
 	x.records = append(x.records, record)
 	maps.Copy(x.lines, page.Lines)
 	maps.Copy(x.migrated, page.Migrated)
+	maps.Copy(x.generations, page.Generations)
 	for key, value := range page.Subscriptions {
 		name, sub, ok := parseSubscription(gossip.Record{Key: key, Value: value})
 		if mountpoint := format.ParseSession(name).Mountpoint; ok && sub.ShareName == "" {
@@ -64,6 +68,7 @@ func (x *removal) add(record string, page removalPage) {
 func (r *Recovery) saveRemoval(n membership.Node, subs []gossip.Record, stayed map[string]bool) {
 	x, prefix := r.removed[n], format.NodeName(format.Removal, n)
 	x.subs, x.groups, x.migrated = subtrie.NewHandle[string](), map[group][]string{}, map[string]bool{}
+	x.generations = map[string]gossip.Clock{}
 	if err := r.node.EachRecord(prefix, func(name string, value []byte) error {
 		var page removalPage
 		err := wire.Unmarshal(value, &page)
@@ -73,7 +78,8 @@ func (r *Recovery) saveRemoval(n membership.Node, subs []gossip.Record, stayed m
 		r.node.Log.Error("cluster: cannot read the subscriptions of a removed node; messages that wait for it may be dropped", "err", err)
 	}
 	for part := range slices.Chunk(subs, subscriptionsPerPage) {
-		name, page := fmt.Sprint(prefix, len(x.records)), removalPage{map[string][]byte{}, x.lines, map[string]bool{}}
+		name := fmt.Sprint(prefix, len(x.records))
+		page := removalPage{Subscriptions: map[string][]byte{}, Lines: x.lines, Migrated: map[string]bool{}}
 		for _, s := range part {
 			page.Subscriptions[s.Key] = s.Value
 			if session, _, _ := parseSubscription(s); !stayed[session] {

@@ -201,7 +201,7 @@ func (r *Recovery) RemovalPending() bool {
 // and keeps those for the others as orphans.
 func (r *Recovery) Removed(p *peer.Peer) {
 	x := r.removed[p.ID]
-	subs, groups, lines, migrated := x.subs, x.groups, x.lines, x.migrated
+	subs, groups, lines, migrated, generations := x.subs, x.groups, x.lines, x.migrated, x.generations
 	var last store.Batch
 	for _, name := range x.records {
 		last.DropRecord(name)
@@ -238,14 +238,14 @@ func (r *Recovery) Removed(p *peer.Peer) {
 				}
 				c := r.migrator.DeliveryOf(m, d)
 				line, joined := lines[r.table.Lookup(name).Node]
-				if (!joined || c.Number <= line) && !r.migrator.KeepOrphan(name, m, d, &b.Store) {
-					r.migrator.Salvage(time.Now(), name, 0, c, m, d, &b.Store)
+				if (!joined || c.Number <= line) && !r.migrator.KeepOrphan(name, generations[name], m, d, &b.Store) {
+					r.migrator.Salvage(time.Now(), name, generations[name], c, m, d, &b.Store)
 				}
 			}
 		}, func(m *mqtt.Message, d mqtt.Delivery, b *store.Batch) bool {
 			for _, name := range groups[group{m.Mountpoint, *d.Share}] {
 				if r.table.Lookup(name).Node == 0 {
-					return r.migrator.KeepOrphan(name, m, d, b)
+					return r.migrator.KeepOrphan(name, generations[name], m, d, b)
 				}
 			}
 			return false

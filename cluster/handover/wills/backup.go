@@ -6,7 +6,6 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
-	"github.com/lunemq/lunemq/cluster/gossip/table"
 	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
@@ -47,7 +46,7 @@ func MarkBackup(st store.Store, made time.Time, b *store.Batch) error {
 		if s.Will != nil && !s.WillDue.After(now) {
 			keep(*s.Will)
 		}
-		table.DropDelayedWill(s, b)
+		DropDelayed(s, b)
 		return true
 	}); err != nil {
 		return err
@@ -79,10 +78,19 @@ func MarkRepaired(st store.Store, b *store.Batch) error {
 			w := *s.Will
 			w.Clock = clockOfRepair
 			registry.KeepWill(&w, b)
-			table.DropDelayedWill(s, b)
+			DropDelayed(s, b)
 		}
 		return true
 	})
+}
+
+// DropDelayed adds to b the deletion of the will, if any, from the session of a former member.
+func DropDelayed(s *store.Session, b *store.Batch) {
+	if s.Will != nil {
+		without := *s
+		without.Will, without.WillDue = nil, time.Time{}
+		b.Add(store.Op{Kind: store.PutSession, Replaces: true, Key: s.Key, Session: &without})
+	}
 }
 
 // overwritten reports whether a will is of a salvaged store, and its topic may have been written since. It takes the table's lock.

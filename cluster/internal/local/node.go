@@ -139,7 +139,6 @@ type Node struct {
 	Incarnation uint32 // the incarnation
 
 	migrated atomic.Int64 // see CountMigrated
-	Rejoined bool         // the store is that of a former member; set by table.Open
 	// Context ends when the node stops.
 	Context context.Context
 

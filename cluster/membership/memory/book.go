@@ -91,6 +91,15 @@ func (b *Book) Renew(name string) {
 	delete(b.disks, name)
 }
 
+// Clear forgets all members, none of which may run. They get new numbers for their next starts.
+func (b *Book) Clear() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	clear(b.members)
+	clear(b.disks)
+	clear(b.registers)
+}
+
 // Rewind replaces the last known view of a stopped node, as if it started next on a machine that has this one.
 func (b *Book) Rewind(name string, v *membership.View) {
 	b.mu.Lock()

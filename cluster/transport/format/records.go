@@ -8,7 +8,7 @@ import (
 
 // The first letters of the names of the cluster's records in the store, with the package that writes each.
 const (
-	Identity           = "i" // table: the member that has written the others
+	Identity           = "i" // recovery: the member that has written the others
 	GossipRecord       = "g" // table
 	GossipPage         = "j" // table
 	GossipMarks        = "G" // table
@@ -18,10 +18,11 @@ const (
 	BackupEntry        = "b" // routes: a retained message of that backup, which the cluster may have replaced or deleted since
 	Lease              = "l" // lease: what the next incarnation has to wait for
 	Members            = "M" // members: the latest membership.Directory.Export
+	Restored           = "A" // members: the number of members at the time of the restored backup, and the time of the restore
 	LinkMark           = "m" // peer: up to which number another node's messages are stored
 	Peer               = "p" // peer: the store has a handoff queue for a node
-	Joining            = "J" // table: the other members may not know this one yet; package sessions deletes it
-	Learner            = "L" // table: this member counts in no quorum yet; package recovery deletes it
+	Joining            = "J" // recovery: the other members may not know this one yet; package sessions deletes it
+	Learner            = "L" // recovery: this member counts in no quorum yet
 	Migration          = "t" // migrator: a migration.Record
 	Draft              = "T" // migrator: the session is on its way here, and incomplete
 	NextOwnership      = "v" // migrator: the ownership record of a session that is on its way here
@@ -34,7 +35,8 @@ const (
 
 // OfMember returns the letters of records that are valid only for the member that wrote them.
 func OfMember() []string {
-	return []string{GossipRecord, GossipPage, GossipMarks, Lease, Members, LinkMark, Peer, Migration, NextOwnership, Former, Segments, Drain, Removal, Cursor}
+	return []string{GossipRecord, GossipPage, GossipMarks, Lease, Members, Restored, LinkMark, Peer,
+		Migration, NextOwnership, Former, Segments, Drain, Removal, Cursor}
 }
 
 // NodeName returns the beginning of the name of a record about a node.

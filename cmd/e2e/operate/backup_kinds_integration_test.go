@@ -79,9 +79,8 @@ var kinds = []kind{
 		check: func(s *deployment) {
 			c := s.resume("meter")
 			s.expect(c, "in flight", "precious")
-			c.Send(&packet.Publish{Topic: "orders", Payload: []byte("repeat"), QoS: 2, PacketID: 9, Dup: true})
-			brokertest.Await[*packet.Pubrec](c)
-			s.publish(packet.Publish{Topic: "orders", Payload: []byte("new")})
+			// The client may have released the identifier after the backup.
+			c.Send(&packet.Publish{Topic: "orders", Payload: []byte("new"), QoS: 2, PacketID: 9})
 			s.expect(c, "new")
 		}},
 	{name: "wills", writers: []string{"broker/session/registry:PinRecord"},
