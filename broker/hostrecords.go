@@ -62,7 +62,8 @@ func (h *Host) Mirror(ctx context.Context, collection string, apply Applier) {
 
 // Share is the admin.Command.Share of a command whose effect a Mirror repeats on the nodes that the command does not
 // reach. It refuses the command without a quorum. Otherwise it calls run, and then record with the answers, the first of
-// which is that of this node. record may be called again, see shared.Collection.Update.
+// which is that of this node. record may be called again, see shared.Collection.Update. The values must be JSON. If another
+// command has written the same key meanwhile, that one wins, and Share returns an error.
 func (h *Host) Share(ctx context.Context, c *admin.Call, collection string, run func() []admin.Reply,
 	record func(tx *shared.Tx, replies []admin.Reply) error) error {
 	return h.broker.records.Share(ctx, c, collection, run, record)

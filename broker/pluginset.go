@@ -50,13 +50,15 @@ func (s *pluginSet) Apply(next *conf.Result, changed map[string]string) (unappli
 	if err := s.prepareLocked(next, staying); err != nil {
 		return nil, err
 	}
-	for _, h := range staying {
-		if r, ok := h.plugin.(Reloader); ok {
-			if err := r.Reload(h.run.Load().ctx); err != nil {
-				unapplied = append(unapplied, fmt.Errorf("plugin %s: %w", h.plugin.Name(), err))
+	s.broker.core.Services.Reload(func() {
+		for _, h := range staying {
+			if r, ok := h.plugin.(Reloader); ok {
+				if err := r.Reload(h.run.Load().ctx); err != nil {
+					unapplied = append(unapplied, fmt.Errorf("plugin %s: %w", h.plugin.Name(), err))
+				}
 			}
 		}
-	}
+	})
 	if err := s.broker.core.Reload(Core(next), s.hooksLocked(next), changed); err != nil { // a listener was started meanwhile
 		return append(unapplied, err), nil
 	}

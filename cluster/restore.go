@@ -2,16 +2,15 @@ package cluster
 
 import (
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/forward/members"
 	"github.com/lunemq/lunemq/cluster/gossip/routes"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
+	"github.com/lunemq/lunemq/cluster/handover/migrator"
 	"github.com/lunemq/lunemq/cluster/handover/recovery"
 	"github.com/lunemq/lunemq/cluster/handover/wills"
-	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
 // PrepareRestore prepares a backup of the time made for the start of a new member. It deletes the records
@@ -40,7 +39,7 @@ func prepareNewMember(st store.Store, made time.Time, b *store.Batch) (deleted i
 	b.Sync = true
 	before := len(b.Ops)
 	err = st.Records("", func(name string, _ []byte) bool {
-		if !store.IsRestored(name) && !strings.HasPrefix(name, format.Draft) { // the start deletes such an incomplete copy of a session
+		if !store.IsRestored(name) {
 			b.DropRecord(name)
 		}
 		return true
@@ -51,7 +50,8 @@ func prepareNewMember(st store.Store, made time.Time, b *store.Batch) (deleted i
 	deleted = len(b.Ops) - before
 	old, err := table.Stored(st)
 	if err == nil {
-		err = errors.Join(routes.MarkBackup(st, old, made, b), members.MarkBackup(st, b), recovery.InheritHandoffQueues(st, old, b))
+		err = errors.Join(routes.MarkBackup(st, old, made, b), members.MarkBackup(st, b), migrator.DropDrafts(st, b),
+			recovery.InheritHandoffQueues(st, old, b))
 	}
 	if err != nil {
 		return 0, err

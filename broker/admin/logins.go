@@ -58,8 +58,9 @@ func (k *Keys) LogIn(ctx context.Context, now time.Time, g Grant, who Login) (st
 		for _, e := range decodeKeys(tx.Scan("")) {
 			switch {
 			case e.Login == nil:
-			case e.expired(now):
+			case e.expired(now.Add(-shared.KeepExpired)):
 				tx.Delete(e.recordKey())
+			case e.expired(now):
 			case e.Mountpoint == g.Mountpoint:
 				active++
 				if e.Login.Subject == who.Subject {

@@ -43,6 +43,7 @@ type Node struct {
 	// These fields are guarded by services.mu.
 	ready, paused, stopped bool
 	configured             []string        // names of spools and schedules
+	fed                    []router.Tap    // their taps
 	runs                   map[string]*run // the latest of each service
 }
 
@@ -70,6 +71,7 @@ func (b *Broker) openNode(s *Services, name string, failedOver bool) error {
 	if err != nil {
 		return err
 	}
+	spools.KeepOldest(true) // the shared settings are yet to come, and a failed-over node has the limits of another machine
 	spools.DroppedTraced = func(m *mqtt.Message, spool, reason string) {
 		b.Server.Spans.Add(m, span.Span{Step: span.Drop, Target: spool, Failure: reason})
 	}
@@ -84,6 +86,7 @@ func (b *Broker) openNode(s *Services, name string, failedOver bool) error {
 	}
 	b.Node, b.Services = n, s
 	b.OnReady(func() {
+		spools.KeepOldest(failedOver)
 		if b.Cluster == nil {
 			for _, p := range spools.Parcels() { // of a node that was in a cluster
 				b.Go(func() { _ = spools.TakeBack(p) }) // the store reports its failure
@@ -450,7 +453,7 @@ func (n *Node) tapLocked() error {
 	if n.stopped { // its spools are fed until its last client has gone
 		return nil
 	}
-	var taps []router.Tap
+	var taps, observers []router.Tap
 	var interceptors []router.Interceptor
 	var clients []lifecycle.Observer
 	var names []string
@@ -477,7 +480,7 @@ func (n *Node) tapLocked() error {
 			taps = append(taps, router.Tap{Mountpoint: c.Mountpoint, Filters: c.Filters, To: s})
 		}
 		for _, o := range x.Observers {
-			taps = append(taps, router.Tap{Mountpoint: o.Mountpoint, Filters: []string{o.Filter}, Observe: o.Observe})
+			observers = append(observers, router.Tap{Mountpoint: o.Mountpoint, Filters: []string{o.Filter}, Observe: o.Observe})
 		}
 		for _, c := range x.Schedules {
 			s, err := n.spools.ConfigureSchedule(c, downstream)
@@ -487,7 +490,13 @@ func (n *Node) tapLocked() error {
 			taps = append(taps, router.Tap{Prefix: c.Prefix, To: s})
 		}
 	}
-	n.broker.Router.SetTaps(taps, interceptors...)
+	if n.services.reloads > 0 && n.fed != nil {
+		taps, names = n.fed, append(names, n.configured...)
+		slices.Sort(names)
+		names = slices.Compact(names)
+	}
+	n.fed = taps
+	n.broker.Router.SetTaps(slices.Concat(taps, observers), interceptors...)
 	n.Lifecycle().Observe(clients)
 	n.setFeedsLocked()
 	for _, name := range n.configured {

@@ -76,10 +76,11 @@ type service struct {
 type Services struct {
 	changed chan struct{} // capacity 1; wakes watchSpools
 
-	mu     sync.Mutex // also guards the state of the nodes; held while spools are opened
-	byName map[string]*service
-	nodes  []*Node                   // immutable; the machine's own node is first
-	former map[string]spool.Counters // by spool, of nodes that no longer run here
+	mu      sync.Mutex // also guards the state of the nodes; held while spools are opened
+	byName  map[string]*service
+	nodes   []*Node                   // immutable; the machine's own node is first
+	reloads int                       // calls of Reload that run
+	former  map[string]spool.Counters // by spool, of nodes that no longer run here
 }
 
 func newServices() *Services {
@@ -115,6 +116,19 @@ func (s *Services) Set(owner, name string, x Service) error {
 		_ = s.applyLocked() // the spools of the other services are open
 	}
 	return err
+}
+
+// Reload calls f, which may set and remove services. The spools keep getting the messages that they got before, and all change together
+// afterwards. So a message reaches a spool even if its topic moves from one service to another.
+func (s *Services) Reload(f func()) {
+	s.mu.Lock()
+	s.reloads++
+	s.mu.Unlock()
+	f()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reloads--
+	_ = s.applyLocked() // it opens no spool
 }
 
 func (s *Services) checkLocked(owner, name string, x *Service) error {

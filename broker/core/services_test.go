@@ -10,9 +10,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/brokertest/timetest"
 	"github.com/lunemq/lunemq/broker/conn"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -237,6 +239,76 @@ func TestService_RunsForAFailedOverNode(t *testing.T) {
 	}
 	if rows := host.Metrics.Spools.All(); <-events != "ended" || len(host.Services.Nodes()) != 1 || rows[0].Entries != 0 || rows[0].Appended != 1 {
 		t.Errorf("after the node has gone: %+v", rows)
+	}
+}
+
+// TestSpool_KeepsOldestWithForeignLimits: a node deletes nothing by the limits of the machine that it has failed over to, or by those
+// that it has at its start.
+func TestSpool_KeepsOldestWithForeignLimits(t *testing.T) {
+	disk, c := reopenable{memstore.New()}, spool.Config{Filters: []string{"#"}, DropOldest: true}
+	b := startWithSpool(t, disk, c, nil)
+	for range 10 {
+		b.Inject(&mqtt.Message{Topic: "t", Payload: make([]byte, 1000)})
+	}
+	b.Stop()
+	c.Name, c.MaxBytes = "sink.x", 2000
+	guest, err := startWithSpool(t, nil, c, nil).Failovers.New("lost@host", disk)
+	if err == nil {
+		err = guest.Load(t.Context())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	guest.SetReady()
+	if err := guest.Abandon(time.Minute); err != nil { // it waits for deletions
+		t.Fatal(err)
+	}
+
+	b = brokertest.Start(t, brokertest.Options{Store: disk, Plugins: []broker.Plugin{&reloader{start: func(h *broker.Host) error {
+		err := h.SetService("x", broker.Service{Spools: []spool.Config{c}})
+		timetest.Until(20*time.Millisecond, func() bool { return h.Nodes()[0].Spool(c.Name).Stats().Entries < 10 })
+		c.MaxBytes = 5500 // from the shared settings
+		return errors.Join(err, h.SetService("x", broker.Service{Spools: []spool.Config{c}}))
+	}}}})
+	brokertest.Eventually(t, func() bool { return b.Node.Spool(c.Name).Stats().Bytes <= c.MaxBytes })
+	if got := len(spooled(t, b.Node)); got < 4 {
+		t.Errorf("%d entries are left", got)
+	}
+}
+
+// reloader is a plugin that consists of two functions.
+type reloader struct {
+	start, reload func(*broker.Host) error
+	host          *broker.Host
+}
+
+func (*reloader) Name() string                   { return "reloader" }
+func (*reloader) Stop(context.Context) error     { return nil }
+func (p *reloader) Reload(context.Context) error { return p.reload(p.host) }
+
+func (p *reloader) Start(_ context.Context, host *broker.Host) error {
+	p.host = host
+	return p.start(host)
+}
+
+// TestService_RenamedInOneReload: each message reaches exactly one of the two spools.
+func TestService_RenamedInOneReload(t *testing.T) {
+	var b *brokertest.Broker
+	set := func(h *broker.Host, name string) error {
+		return h.SetService(name, broker.Service{Spools: []spool.Config{{Name: name, Filters: []string{"t"}}}})
+	}
+	b = brokertest.Start(t, brokertest.Options{Plugins: []broker.Plugin{&reloader{
+		start: func(h *broker.Host) error { return set(h, "sink.x") },
+		reload: func(h *broker.Host) error {
+			h.RemoveService("sink.x")
+			b.Inject(&mqtt.Message{Topic: "t", Payload: []byte("between")})
+			return set(h, "sink.y")
+		}}}})
+	b.Set("topic_max_depth=11")
+	b.Inject(&mqtt.Message{Topic: "t", Payload: []byte("after")})
+	brokertest.Eventually(t, func() bool { return b.Node.Spool("sink.y").Stats().Entries == 1 })
+	if got := spooled(t, b.Node); !slices.Equal(got, []string{"t=between"}) {
+		t.Errorf("the old spool has %v", got)
 	}
 }
 

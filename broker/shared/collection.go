@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"strings"
+	"time"
 )
 
 // Limits of a record, in bytes.
@@ -122,6 +123,9 @@ type Event struct {
 	// the watcher.
 	Changes iter.Seq[Change]
 }
+
+// KeepExpired is how long a record that has expired should be kept. The clock of this node may be ahead, and a deletion reaches all nodes.
+const KeepExpired = 2 * time.Hour
 
 // Change is the change of one key.
 type Change struct {

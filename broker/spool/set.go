@@ -48,7 +48,8 @@ type Set struct {
 	changed func()
 	sealed  atomic.Bool
 	closed  atomic.Bool
-	scans   fair.Slots // see queue.scanInTurn
+	keeps   atomic.Bool // see KeepOldest
+	scans   fair.Slots  // see queue.scanInTurn
 
 	moving sync.Mutex // held while entries are taken from or given to another node
 	turns  turns      // guarded by moving
@@ -96,6 +97,25 @@ func (s *Set) Close() {
 	s.closed.Store(true)
 	s.spawning.Unlock()
 	s.work.Wait()
+}
+
+// KeepOldest suspends, or resumes, the deletion of the oldest entries above a limit. It is for limits that may not be those of this store.
+func (s *Set) KeepOldest(keep bool) {
+	s.keeps.Store(keep)
+	var all []*Spool
+	for _, q := range s.All() {
+		if x, is := q.(*Spool); is {
+			all = append(all, x)
+		}
+	}
+	for _, p := range s.allPartitions() {
+		all = append(all, &p.spool)
+	}
+	for _, x := range all {
+		x.mu.Lock()
+		x.maintainLocked()
+		x.mu.Unlock()
+	}
 }
 
 // spawn runs f in a goroutine, unless the set is closed.

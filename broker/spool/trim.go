@@ -229,7 +229,7 @@ const checkpointBytes = 4 << 20
 
 // excessLocked returns how many bytes of the oldest entries must be dropped, if that is positive.
 func (s *Spool) excessLocked() int64 {
-	if !s.dropOldest || s.stats.MaxBytes == 0 {
+	if !s.dropOldest || s.stats.MaxBytes == 0 || s.set.keeps.Load() {
 		return 0
 	}
 	excess := s.stats.Bytes - s.stats.MaxBytes

@@ -111,6 +111,7 @@ type Directory interface {
 	Announce(ctx context.Context, m Member) error
 	// Leave removes a member and its lease from the book. A node that removes itself gets no error
 	// from Lost, and has a new number at its next start. Errors: ErrUnknown; for itself also ErrNeeded, and ErrFenced if it has a successor.
+	// After ErrUnreachable a node may have removed itself, and must repeat the call until it has another result.
 	Leave(ctx context.Context, id Node) error
 	// Read returns the value of a register, "" at first. Read and Swap are linearizable unless the directory loses its
 	// data. Afterwards View is at least as recent as the value.

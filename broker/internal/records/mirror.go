@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,13 +29,26 @@ type Applier func(records map[string]string) (failed map[string]error)
 func (r *Records) Share(ctx context.Context, c *admin.Call, collection string, run func() []admin.Reply,
 	record func(tx *shared.Tx, replies []admin.Reply) error) error {
 	records := r.Collection(collection)
-	if _, err := records.Update(ctx, func(*shared.Tx) error { return nil }); err != nil {
+	var before map[string]string
+	if _, err := records.Update(ctx, func(tx *shared.Tx) error {
+		before = maps.Collect(tx.Scan(""))
+		return nil
+	}); err != nil {
 		return fmt.Errorf("%w; without --all the command changes only this node", err)
+	}
+	if r.Started() { // an earlier change must not replace what record reads
+		r.applyMirrors()
 	}
 	ctx = context.WithoutCancel(ctx)
 	replies := run()
-	if _, err := records.Update(ctx, func(tx *shared.Tx) error { return record(tx, replies) }); err != nil {
-		return fmt.Errorf("the nodes that have answered have the change, but the others may not receive it; repeat the command: %w", err)
+	var contested []string
+	if _, err := records.Update(ctx, func(tx *shared.Tx) error {
+		now := maps.Collect(tx.Scan(""))
+		err := record(tx, replies)
+		contested = keepConcurrent(tx, before, now)
+		return err
+	}); err != nil {
+		return fmt.Errorf("the nodes that have answered have the change, but the others may not receive it; repeat the command: %w", withoutAssurance(err))
 	}
 	// The mirrors must be done before the operator's next command, which they would otherwise undo. They raise
 	// alarms for their errors.
@@ -45,7 +59,35 @@ func (r *Records) Share(ctx context.Context, c *admin.Call, collection string, r
 		}
 	}
 	_, _ = c.On(ctx, answered, "records", "apply")
+	if len(contested) > 0 {
+		return fmt.Errorf("another command has changed %s at the same time, and all nodes have its result; check that, and repeat this command",
+			strings.Join(contested, ", "))
+	}
 	return nil
+}
+
+// withoutAssurance returns the cause of an error of shared.Collection.Update that ends in "nothing was changed".
+func withoutAssurance(err error) error {
+	if cause := errors.Unwrap(err); cause != nil && strings.HasSuffix(err.Error(), "nothing was changed") {
+		return cause
+	}
+	return err
+}
+
+// keepConcurrent lets the records win that other commands have written while one was running on the nodes. That may have undone them there, so
+// the mirrors must apply them again. It returns the keys that tx was about to overwrite.
+func keepConcurrent(tx *shared.Tx, before, now map[string]string) (contested []string) {
+	for _, key := range slices.Sorted(maps.Keys(now)) {
+		value := now[key]
+		if strings.TrimRight(value, " ") == strings.TrimRight(before[key], " ") {
+			continue
+		}
+		if own, _ := tx.Get(key); own != value {
+			contested = append(contested, key)
+		}
+		tx.Put(key, value+" ") // a new value, but the same JSON
+	}
+	return contested
 }
 
 // mirrorRetry is the time after which a record that has failed is applied again.

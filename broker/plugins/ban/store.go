@@ -250,8 +250,6 @@ func (r *running) storeScripted(ctx context.Context) error {
 const (
 	retryInterval = time.Second
 	purgeInterval = time.Minute
-	// purgeAfter is how long the record of an expired ban is kept, in case the clock of this node is ahead.
-	purgeAfter = 10 * time.Minute
 )
 
 // store writes the changes of scripts and deletes expired records, until ctx ends.
@@ -264,7 +262,7 @@ func (r *running) store(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-purge.C:
-			r.purge(ctx, time.Now().Add(-purgeAfter))
+			r.purge(ctx, time.Now().Add(-shared.KeepExpired))
 		case <-r.scripted.ready:
 			err := r.storeScripted(ctx)
 			if err == nil {

@@ -154,7 +154,7 @@ func (p *plugin) Metrics() []metric.Definition {
 var (
 	AlarmDiffers = alarm.New(alarm.Entry{Text: "stream_differs", Number: 105, Severity: alarm.Warning, Subject: "stream",
 		Help:    "A stream is not defined alike on all nodes. Each node keeps the messages that are published to it, so the history may be incomplete. Clears within half a minute when the nodes agree.",
-		Remedy:  "give the stream the same topic and mountpoint on all nodes",
+		Remedy:  "give the stream the same topic, mountpoint and max_age on all nodes",
 		Command: "stream show"})
 	AlarmUnused = alarm.New(alarm.Entry{Text: "stream_unused", Number: 106, Severity: alarm.Warning, Subject: "stream",
 		Help:    "A node has messages of a stream that is not configured. They use disk space and never expire. Clears when the stream is configured or purged.",

@@ -278,6 +278,7 @@ func (p *page) scanPartition(partition *spool.Partition, r *request) (x part, li
 // description is what a node knows about a stream.
 type description struct {
 	Selection string            `json:",omitempty"` // Settings.selection; "" if the stream is not configured
+	MaxAge    time.Duration     `json:",omitempty"`
 	Stored    bool              `json:",omitempty"` // it has messages
 	Last      map[uint64]uint64 `json:",omitempty"` // the last number of each partition
 	Now       uint64            `json:",omitempty"` // the node's wall clock, in nanoseconds since 1970
@@ -289,7 +290,7 @@ type description struct {
 func (p *plugin) describe(n *broker.Node, name string) description {
 	d := description{node: n.Name(), Last: map[uint64]uint64{}, Now: nanos(time.Now())}
 	if s := p.configured()[name]; s != nil {
-		d.Selection = s.selection()
+		d.Selection, d.MaxAge = s.selection(), s.MaxAge
 	}
 	if log := n.Log(logPrefix + name); log != nil {
 		d.Stored = log.Stats().Entries > 0

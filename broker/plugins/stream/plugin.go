@@ -2,6 +2,7 @@ package stream
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -170,7 +171,7 @@ func (s *stream) expire(ctx context.Context, log *spool.Log) {
 // checkInterval is the time between two checks for an alarm.
 const checkInterval = 30 * time.Second
 
-// compareDefinitions raises an alarm while another node lacks the stream or selects other messages, until ctx ends. It must
+// compareDefinitions raises an alarm while another node lacks the stream, or selects other messages or another max_age, until ctx ends. It must
 // see that twice in a row, since nodes start and reload one after another.
 func (p *plugin) compareDefinitions(ctx context.Context, n *broker.Node, s *stream) {
 	defer p.host.Alarms.Clear(AlarmDiffers, s.name)
@@ -183,6 +184,8 @@ func (p *plugin) compareDefinitions(ctx context.Context, n *broker.Node, s *stre
 				now = "the stream is not configured on " + x.node + ", so messages published there are not kept"
 			case x.Selection != s.selection():
 				now = x.node + " has " + x.Selection
+			case x.MaxAge != s.MaxAge && x.MaxAge != 0:
+				now = fmt.Sprintf("%s has max_age = %v; after a failover, a node's messages expire by the max_age of the machine that runs it", x.node, x.MaxAge)
 			}
 		}
 		if now == "" {

@@ -44,13 +44,25 @@ func share(host *broker.Host, register bool) admin.ShareFunc {
 		err = host.Share(ctx, c, sharedCollection, run, func(tx *shared.Tx, replies []admin.Reply) error {
 			if recorded = slices.ContainsFunc(replies, func(r admin.Reply) bool { return r.Err == nil }); recorded {
 				sum := sha256.Sum256([]byte(c.Arg("endpoint"))) // alarms show the key, and the URL may have a password
-				value, _ := json.Marshal(sharedCommand{register, c.Args, c.Options, time.Now(), c.From.IsValid()})
+				value, _ := json.Marshal(sharedCommand{register, c.Args, c.Options, nextTime(tx), c.From.IsValid()})
 				tx.Put(fmt.Sprintf("%s %s %x", w.Hook, w.Endpoint, sum[:4]), string(value))
 			}
 			return nil
 		})
 		return recorded, err
 	}
+}
+
+// nextTime returns sharedCommand.At for a new record. It is later than all others, whatever the clocks of their nodes said.
+func nextTime(tx *shared.Tx) time.Time {
+	next := time.Now()
+	for _, text := range tx.Scan("") {
+		var s sharedCommand
+		if json.Unmarshal([]byte(text), &s) == nil && !s.At.Before(next) {
+			next = s.At.Add(time.Nanosecond)
+		}
+	}
+	return next
 }
 
 // applyShared returns the broker.Applier of sharedCollection.
@@ -62,19 +74,19 @@ func (p *plugin) applyShared(ctx context.Context, host *broker.Host, e *Engine) 
 			return err
 		}
 		kept, _, err := host.Persisted()
-		if err != nil || s.Register == (persistedSettings(kept, c) != nil) {
+		present := persistedSettings(kept, c) != nil
+		if err != nil || s.Register == present && (!present || hasOptions(kept, c)) {
 			return err
 		}
-		if !s.Register {
-			_, err = persist.deregister(ctx, c, func(context.Context, *admin.Call) (admin.Result, error) { return nil, e.Deregister(w) })
-			return err
-		}
-		if s.Remote {
+		if s.Register && s.Remote {
 			if why := host.GuardLoginHook(&admin.Call{Args: s.Args}); why != "" {
 				return errors.New("it was registered with an API key, and " + why + "; register it with lunemq-admin on a node")
 			}
 		}
-		if !e.find(w) {
+		if present { // with other options, if this node has missed that it was deregistered in between
+			_, err = persist.deregister(ctx, c, func(context.Context, *admin.Call) (admin.Result, error) { return nil, e.Deregister(w) })
+		}
+		if err == nil && s.Register && !e.find(w) {
 			_, err = persist.register(ctx, c, func(context.Context, *admin.Call) (admin.Result, error) { return nil, e.Register(w) })
 		}
 		return err
@@ -116,4 +128,19 @@ func persistedSettings(kept []conf.Entry, c *admin.Call) (keys []string) {
 		}
 	}
 	return keys
+}
+
+// hasOptions reports whether the runtime file has the webhook of a valid call with the options of that call.
+func hasOptions(kept []conf.Entry, c *admin.Call) bool {
+	keys := persistedSettings(kept, c)
+	var has []string
+	for _, e := range kept {
+		if _, option, _ := strings.CutLast(e.Key, "."); slices.Contains(keys, e.Key) {
+			has = append(has, option+"="+e.Value)
+		}
+	}
+	want, _ := Options(c)
+	slices.Sort(has)
+	slices.Sort(want)
+	return slices.Equal(has, want)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
@@ -49,18 +50,24 @@ func readRecords(n *local.Node) (map[string]migration.Record, error) {
 	err := errors.Join(n.EachRecord(format.Migration, func(client string, value []byte) (err error) {
 		records[client], err = migration.ParseRecord(value)
 		return err
-	}), n.EachRecord(format.Draft, func(client string, _ []byte) error {
-		b.Add(store.Op{Kind: store.DeleteSession, Lazy: true, Key: format.ParseSession(client)})
-		b.DropRecord(format.Draft + client)
-		b.DropRecord(format.NextOwnership + client)
-		return nil
-	}))
+	}), DropDrafts(n.Store, &b))
 	if err == nil && !b.Empty() {
 		if err = n.Commit(&b); errors.Is(err, store.ErrFenced) { // an incarnation that stores nothing; the next one deletes them
 			err = nil
 		}
 	}
 	return records, err
+}
+
+// DropDrafts adds to b the deletion of the sessions that were on their way to a store, and are incomplete.
+func DropDrafts(st store.Reader, b *store.Batch) error {
+	return st.Records(format.Draft, func(name string, _ []byte) bool {
+		client := strings.Clone(name[len(format.Draft):])
+		b.Add(store.Op{Kind: store.DeleteSession, Lazy: true, Key: format.ParseSession(client)})
+		b.DropRecord(format.Draft + client)
+		b.DropRecord(format.NextOwnership + client)
+		return true
+	})
 }
 
 // Start continues the migrations of the last incarnation. It is called when the sessions are restored, before the first

@@ -124,12 +124,20 @@ func lastSubscriptions(st store.Reader, old *gossip.Memory, n membership.Node) (
 		return true
 	})
 	logs := old.Logs()
+	noteGeneration := func(name string, l gossip.Log) bool {
+		x, has := old.Get(l, table.Session, name)
+		if !has || x.Op != gossip.Put {
+			return false
+		}
+		value := format.Read(x.Value)
+		all.Generations[name] = max(all.Generations[name], migrator.Epoch(table.ReadFacts(&value)))
+		return true
+	}
 	for key := range all.Subscriptions {
 		name, _ := table.ParseSubscriptionKey(key)
-		for l := range logs { // the session may have migrated
-			if x, has := old.Get(l, table.Session, name); has && x.Op == gossip.Put {
-				value := format.Read(x.Value)
-				all.Generations[name] = max(all.Generations[name], migrator.Epoch(table.ReadFacts(&value)))
+		if !noteGeneration(name, gossip.Log{Node: n, Durable: true}) { // which it has withdrawn if the session has migrated
+			for l := range logs {
+				noteGeneration(name, l)
 			}
 		}
 	}

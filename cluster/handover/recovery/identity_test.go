@@ -89,6 +89,23 @@ func TestIdentity_HandoffQueues(t *testing.T) {
 	}
 }
 
+// TestIdentity_CleanStartBeforeTheFailure: the inherited messages are for the session that the unreachable node had, even if the former
+// member knew of a later one.
+func TestIdentity_CleanStartBeforeTheFailure(t *testing.T) {
+	scenario.ThreeNodes(t, "rejoined", clustertest.Options{}, func(t *testing.T, x *clustertest.Nodes) {
+		subscribeOffline(x, 2, ownTopic)
+		x.Node(2).Kill()
+		publishTo(t, scenario.Publisher(x, 1), ownTopic)
+		subscribeOffline(x, 3, ownTopic)
+		scenario.Sleep(5 * time.Second)
+		x.Node(1).Kill()
+		takeOut(t, x, 3, 1)
+		x.Node(1).Start()
+		scenario.Sleep(time.Minute)
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(3)))
+	})
+}
+
 // restoreOneByOne loses all disks, and starts the nodes from backups a minute apart. The first one restarts meanwhile.
 func restoreOneByOne(t *testing.T, x *clustertest.Nodes, backups ...*clustertest.Backup) {
 	for n := 1; n <= 3; n++ {
@@ -138,7 +155,7 @@ func TestIdentity_WholeClusterIsRestored(t *testing.T) {
 func TestIdentity_IncompleteCopy(t *testing.T) {
 	var trap scenario.Trap
 	scenario.ThreeNodes(t, "restored", clustertest.Options{Disk: trap.Disk}, func(t *testing.T, x *clustertest.Nodes) {
-		subscribeOffline(x, 1, ownTopic)
+		scenario.ExpectNewSession(t, x.Node(1), ownTopic).Close()
 		publishTo(t, scenario.Publisher(x, 1), ownTopic)
 		backups := make(chan *clustertest.Backup, 1)
 		trap.OnPrepare("c", func() { backups <- x.Node(2).Backup() })

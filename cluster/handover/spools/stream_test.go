@@ -330,11 +330,11 @@ func TestStream_ClocksDiffer(t *testing.T) {
 func TestStream_DefinitionsDiffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, _ := openWithStream(t, 2, clustertest.Options{})
-		for _, topic := range []string{"b", "a"} {
-			x.Node(2).Set("stream.s.topic=" + topic)
+		for i, setting := range []string{"topic=b", "topic=a", "max_age=1h", "max_age=7d"} {
+			x.Node(2).Set("stream.s." + setting)
 			scenario.Sleep(65 * time.Second)
-			if slices.ContainsFunc(x.Node(1).Alarms.Active(), func(a alarm.Alarm) bool { return a.Name == stream.AlarmDiffers }) != (topic == "b") {
-				t.Errorf("%s: %v", topic, x.Node(1).Alarms.Active())
+			if slices.ContainsFunc(x.Node(1).Alarms.Active(), func(a alarm.Alarm) bool { return a.Name == stream.AlarmDiffers }) != (i%2 == 0) {
+				t.Errorf("%s: %v", setting, x.Node(1).Alarms.Active())
 			}
 		}
 	})

@@ -131,12 +131,12 @@ func (d *Directory) become(id membership.Node, incarnation uint32, joined bool) 
 // Leave implements membership.Directory.
 func (d *Directory) Leave(ctx context.Context, id membership.Node) error {
 	self, incarnation := d.Self()
+	tried := false
 	if id == self {
 		d.mu.Lock()
-		d.own.leaving = id
+		tried, d.own.leaving = d.own.leaving == id, id
 		d.mu.Unlock()
 	}
-	tried := false
 	err := d.change(ctx, func(b *book) (*book, error) {
 		if _, there := b.Members[id]; !there {
 			if tried { // the earlier try succeeded, but its response was lost
@@ -161,7 +161,9 @@ func (d *Directory) Leave(ctx context.Context, id membership.Node) error {
 		return err
 	}
 	d.mu.Lock()
-	d.own.leaving = 0
+	if !tried || !errors.Is(err, membership.ErrUnreachable) { // else the next call finds out whether this one has succeeded
+		d.own.leaving = 0
+	}
 	if err == nil {
 		d.own.withdraw()
 	}

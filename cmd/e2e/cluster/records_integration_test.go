@@ -57,6 +57,8 @@ func TestAcceptance_RecordsReachNodeThatWasAway(t *testing.T) {
 	x.AwaitConverged()
 	says(x, 1, "ok", "api-key", "add", "key=revoked")
 	says(x, 1, "Done", "set", "--all", "--persist", "max_inflight_messages=31")
+	const gone = "endpoint=http://127.0.0.1:9/gone"
+	says(x, 1, "Done", "webhooks", "register", "hook=on_client_gone", gone, "--all", "--persist")
 	if !accepts(x, 3, "revoked") {
 		t.Fatal("node 3 lacks a key whose command has returned")
 	}
@@ -72,7 +74,8 @@ func TestAcceptance_RecordsReachNodeThatWasAway(t *testing.T) {
 	says(x, 1, later, "config", "reset", "max_inflight_messages", "--all")
 	says(x, 2, later, "set", "--all", "--persist", "retry_interval=17")
 	says(x, 2, later, "set", "--all", "max_client_id_size=55")
-	says(x, 1, later, "webhooks", "register", "hook=on_client_gone", "endpoint=http://127.0.0.1:9/gone", "--all", "--persist")
+	says(x, 2, later, "webhooks", "deregister", "hook=on_client_gone", gone, "--all", "--persist")
+	says(x, 1, later, "webhooks", "register", "hook=on_client_gone", gone, "--response_timeout=4321", "--all", "--persist")
 	says(x, 1, later, "script", "deploy", "path=lib/names.lua", "source=return {banned = 'eve'}", "--all")
 	says(x, 2, later, "script", "deploy", "path=ban.lua", "--all", `source=local names = require("lib.names")
 		hooks = {auth_on_subscribe_m5 = function(s) return s.client_id ~= names.banned end}`)
@@ -95,7 +98,7 @@ func TestAcceptance_RecordsReachNodeThatWasAway(t *testing.T) {
 			!strings.Contains(values, "17") || strings.Contains(values, ",55") {
 			t.Errorf("the settings are\n%s", out)
 		}
-		says(x, 3, "127.0.0.1:9/gone", "webhooks", "show")
+		says(x, 3, "4321", "webhooks", "show")
 	}
 	x.Start(3)
 	check()

@@ -238,6 +238,43 @@ func TestAcceptance_BackupRestoresEverything(t *testing.T) {
 	s.restoresEverything()
 }
 
+// TestAcceptance_BackupWithHandoffQueue: a message that waited for an unreachable node reaches its session after the restore of the cluster.
+func TestAcceptance_BackupWithHandoffQueue(t *testing.T) {
+	x := e2etest.NewCluster(t)
+	x.Replicas = 1 // so that node 3 does not fail over
+	x.Start(1, 2, 3)
+	login := packet.Connect{Version: mqtt.V5, ClientID: "c", CleanStart: true, HasSessionExpiry: true, SessionExpiry: 3600}
+	x.AwaitConverged()
+	c, _ := x.Connect(3, login)
+	c.Subscribe(mqtt.AtLeastOnce, "devices/c")
+	pub, _ := x.Connect(1, packet.Connect{Version: mqtt.V5, ClientID: "pub", CleanStart: true})
+	x.AwaitConverged()
+	for _, node := range []int{3, 2, 1} {
+		dir := filepath.Join(t.TempDir(), "backup")
+		if out, err := x.Admin(node, "store", "backup", dir); err != nil {
+			t.Fatal(out)
+		}
+		x.Kill(node)
+		if node == 3 && pub.Publish(packet.Publish{Topic: "devices/c", QoS: 1, Payload: []byte("kept")}).IsError() {
+			t.Fatal("the message is refused")
+		}
+		if err := os.RemoveAll(x.Data(node)); err != nil {
+			t.Fatal(err)
+		}
+		if out, status := e2etest.Command("restore", dir, "--conf", os.DevNull, "--set", "data_dir="+filepath.Join(x.Data(node), "data")); status != 0 {
+			t.Fatal(out)
+		}
+	}
+	x.Replicas = 0
+	x.Start(1, 2, 3)
+	x.AwaitConverged()
+	login.CleanStart = false
+	c, _ = x.Connect(2, login)
+	if got := string(c.Take().Payload); got != "kept" {
+		t.Errorf("got %q", got)
+	}
+}
+
 // TestAcceptance_BackupOfFailedOverNode: the machine that runs a node also backs it up, and that backup restores its session.
 func TestAcceptance_BackupOfFailedOverNode(t *testing.T) {
 	x := e2etest.NewCluster(t)
