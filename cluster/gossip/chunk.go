@@ -15,11 +15,19 @@ type chunk struct {
 	start  place // of data[0]
 	first  Seq
 	data   []byte
+	kinds  kinds    // that it has or had
 	erased int      // bytes of the holes in data
 	large  [][]byte // values of more than MaxCopied bytes
 	// stops has the offset of a record in each part of data, or 0, so that a search need not begin with the first.
 	stops [chunkSize / stopEvery]uint16
 }
+
+// kinds is a set of kinds, which may also contain others.
+type kinds uint32
+
+const allKinds = ^kinds(0)
+
+func kindsOf(k Kind) kinds { return 1 << (k&15 | k&Shared>>3) }
 
 // MaxCopied is the length in bytes up to which Memory copies a value. It keeps a reference to a longer one.
 const MaxCopied = 96
@@ -100,21 +108,42 @@ func (c *chunk) decode(at int, r *Record) (next int) {
 	return at
 }
 
+// skip returns the offset of the record after the one at an offset.
+func (c *chunk) skip(at int) (next int) {
+	flags := c.data[at]
+	_, keyLength, value, at := c.header(at)
+	at += keyLength
+	if flags&flagLarge == 0 {
+		at += value
+	}
+	if flags&flagStamp != 0 {
+		_, at = c.uvarint(at)
+		at += 8
+	}
+	if flags&flagForeign != 0 {
+		at += 8
+	}
+	return at
+}
+
 // live returns the bytes of the records that are not erased.
 func (c *chunk) live() int { return len(c.data) - c.erased }
 
 // erase marks the record at an offset as removed.
 func (c *chunk) erase(at int) {
 	c.data[at] |= flagErased
-	c.erased += c.decode(at, new(Record)) - at
+	c.erased += c.skip(at) - at
 	if c.data[at]&flagLarge != 0 {
 		_, _, i, _ := c.header(at)
 		c.large[i] = nil
 	}
 }
 
-// each calls f with the records after a number, which must be 0 unless the log is sorted. It returns false as soon as f does.
-func (c *chunk) each(after Seq, f func(place, Record) bool) bool {
+// each calls f with the records of some kinds after a number, which must be 0 unless the log is sorted. It returns false as soon as f does.
+func (c *chunk) each(of kinds, after Seq, f func(place, Record) bool) bool {
+	if c.kinds&of == 0 {
+		return true
+	}
 	var r Record
 	at := 0
 	for _, stop := range c.stops {
@@ -124,8 +153,12 @@ func (c *chunk) each(after Seq, f func(place, Record) bool) bool {
 		at = max(at, int(stop))
 	}
 	for next := 0; at < len(c.data); at = next {
+		if c.data[at]&flagErased != 0 || kindsOf(Kind(c.data[at+1]))&of == 0 {
+			next = c.skip(at)
+			continue
+		}
 		next = c.decode(at, &r)
-		if c.data[at]&flagErased == 0 && r.Seq > after && !f(c.start+place(at), r) {
+		if r.Seq > after && !f(c.start+place(at), r) {
 			return false
 		}
 	}

@@ -98,6 +98,7 @@ func (m *Memory) append(x *memoryLog, r *Record) place {
 		return m.append(x, r)
 	}
 	c.data, c.stops[at/stopEvery] = append(c.data, encoded...), uint16(at)
+	c.kinds |= kindsOf(r.Kind)
 	if len(r.Value) > MaxCopied {
 		c.large = append(c.large, r.Value)
 	}
@@ -253,7 +254,7 @@ func (m *Memory) shrink(c *chunk) {
 	}
 	part := &memoryLog{name: x.name}
 	for _, old := range x.chunks[from:to] {
-		old.each(0, func(p place, r Record) bool {
+		old.each(allKinds, 0, func(p place, r Record) bool {
 			m.move(part, p, &r)
 			return true
 		})
@@ -282,7 +283,7 @@ func (m *Memory) sort(x *memoryLog) {
 	var all []entry
 	old := x.chunks
 	for _, c := range old {
-		c.each(0, func(p place, r Record) bool {
+		c.each(allKinds, 0, func(p place, r Record) bool {
 			all = append(all, entry{r.Seq, p})
 			return true
 		})
@@ -300,6 +301,15 @@ func (m *Memory) sort(x *memoryLog) {
 
 // After implements Storage.
 func (m *Memory) After(l Log, after Seq, f func(Record) bool) {
+	m.each(l, allKinds, after, func(_ place, r Record) bool { return f(r) })
+}
+
+// Present is After for the records of one kind that are no deletions. It is much faster than After if there are few.
+func (m *Memory) Present(l Log, k Kind, after Seq, f func(Record) bool) {
+	m.each(l, kindsOf(k), after, func(_ place, r Record) bool { return r.Kind != k || r.Op != Put || f(r) })
+}
+
+func (m *Memory) each(l Log, of kinds, after Seq, f func(place, Record) bool) {
 	x := m.logs[l]
 	if x == nil {
 		return
@@ -308,7 +318,7 @@ func (m *Memory) After(l Log, after Seq, f func(Record) bool) {
 		m.sort(x)
 	}
 	for _, c := range x.chunks[max(0, x.search(after+1)-1):] {
-		if !c.each(after, func(_ place, r Record) bool { return f(r) }) {
+		if !c.each(of, after, f) {
 			return
 		}
 	}
@@ -321,7 +331,7 @@ func (m *Memory) Clear(l Log) {
 		return
 	}
 	for _, c := range x.chunks {
-		c.each(0, func(p place, r Record) bool {
+		c.each(allKinds, 0, func(p place, r Record) bool {
 			m.index.remove(m.hash(l, r.Kind, r.Key), p)
 			return true
 		})

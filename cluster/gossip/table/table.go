@@ -262,7 +262,7 @@ func (t *Table) Fingerprint() uint64 { return t.disk.Fingerprint() }
 
 // Each calls f with the present records of a kind in a log, behind a number, until f returns false. f changes nothing.
 func (t *Table) Each(l gossip.Log, k gossip.Kind, after gossip.Seq, f func(gossip.Record) bool) {
-	t.disk.After(l, after, func(r gossip.Record) bool { return r.Kind != k || r.Op != gossip.Put || f(r) })
+	t.disk.Present(l, k, after, f)
 }
 
 // Scan is Each for a node's whole durable log. It takes the lock, and releases it after every thousand records.
