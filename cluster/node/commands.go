@@ -138,7 +138,7 @@ func (n *node) describeRebuild(lost []membership.Node) string {
 		names = append(names, name)
 	}
 	return fmt.Sprintf("The replicas of the stores of %s have no quorum. These nodes continue from the replicas on this machine, "+
-		"which may lack messages acknowledged in the last second before the loss. If a lost machine returns, its replicas are "+
-		"replaced with those of this machine. This node restarts if it is serving clients.",
+		"which lack what was acknowledged since this machine was last up to date: about the last second before the loss, if it was running then. "+
+		"If a lost machine returns, its replicas are set aside, and replaced with those of this machine. This node restarts if it is serving clients.",
 		strings.Join(names, " and "))
 }

@@ -4,10 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/lunemq/lunemq/broker"
+	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/broker/store/datadir"
+	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/transport/format"
 )
 
 // Join implements broker.Cluster.
@@ -138,7 +143,13 @@ func (n *node) enroll(ctx context.Context) error {
 		if failedOver && hasStore {
 			return fmt.Errorf("%s has failed over to another machine, and data_dir contains a different store: to use the one in data_dir, remove the node with lunemq-admin cluster leave node=%s on another node; to use the replicas, remove data_dir", n.member.Name, n.member.Name)
 		}
-		if !hasStore && (failedOver || !old.Alive && old.Machine != "" && canReplicate(n.directory.View())) {
+		hasReplicas := !old.Alive && old.Machine != "" && canReplicate(n.directory.View())
+		if hasStore && hasReplicas {
+			if err := n.checkSuccessor(); err != nil {
+				return err
+			}
+		}
+		if !hasStore && (failedOver || hasReplicas) {
 			n.log.Warn("cluster: this machine has lost the data of its node; restoring it from replicas",
 				"node", n.member.Name)
 			n.member.ID = old.ID
@@ -163,6 +174,28 @@ func (n *node) enroll(ctx context.Context) error {
 		case <-time.After(time.Second):
 		}
 	}
+}
+
+// checkSuccessor returns an error unless the store in data_dir was that of a member, or is a restored backup. Any other one, such as
+// that of the first start after the installation, must not remove a member whose replicas have its data.
+func (n *node) checkSuccessor() (err error) {
+	var st store.Store
+	if n.broker != nil {
+		st = n.broker.Store
+	} else {
+		o := pebblestore.Options{FS: n.parent.System.StoreFS(), NoCompactions: true}
+		if st, err = pebblestore.Open(filepath.Join(n.core.DataDir, datadir.Store), o); err != nil {
+			return err
+		}
+		defer st.Close()
+	}
+	for _, name := range []string{format.Identity, format.Backup} {
+		if value, err := store.ReadRecord(st, name); err != nil || value != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("%[1]s has replicas on other machines, and data_dir contains a different store: to use the replicas, remove data_dir; "+
+		"to use the store in data_dir, remove the node with lunemq-admin cluster leave node=%[1]s --yes on another node", n.member.Name)
 }
 
 // canReplicate reports whether there are enough machines to replicate each store.

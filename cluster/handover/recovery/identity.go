@@ -9,6 +9,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/broker/store/datadir"
 	"github.com/lunemq/lunemq/cluster/forward/peer"
 	"github.com/lunemq/lunemq/cluster/gossip"
 	"github.com/lunemq/lunemq/cluster/gossip/table"
@@ -32,6 +33,9 @@ func Identify(n *local.Node) (rejoins bool, err error) {
 	var b store.Batch
 	if rejoins = was != nil; rejoins {
 		err = renounce(n.Store, &b)
+	}
+	if err == nil && rejoins && n.Replication.Port != nil { // the replica may have been behind its log
+		err = datadir.ForgetInbound(n.Store)
 	}
 	if err == nil {
 		b.PutRecord(format.Joining, []byte{1})
@@ -117,10 +121,8 @@ func lastSubscriptions(st store.Reader, old *gossip.Memory, n membership.Node) (
 		maps.Copy(all.Generations, page.Generations)
 		return err == nil
 	})
-	old.After(gossip.Log{Node: n, Durable: true}, 0, func(x gossip.Record) bool {
-		if x.Kind == table.Subscription && x.Op == gossip.Put {
-			all.Subscriptions[x.Key] = x.Value
-		}
+	old.Present(gossip.Log{Node: n, Durable: true}, table.Subscription, 0, func(x gossip.Record) bool {
+		all.Subscriptions[x.Key] = x.Value
 		return true
 	})
 	logs := old.Logs()

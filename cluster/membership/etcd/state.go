@@ -95,6 +95,13 @@ func (st *stateStore) saveBook(b *book, tiebreaker int64, log *slog.Logger) {
 
 func (s *state) write(dir string) error { return member.Save(filepath.Join(dir, stateFile), s) }
 
+// HasReplicas reports whether the node with its files in dir last knew itself as a member whose store other members replicate.
+func HasReplicas(dir string) bool {
+	var s state
+	text, err := os.ReadFile(filepath.Join(dir, stateFile))
+	return err == nil && json.Unmarshal(text, &s) == nil && s.Book != nil && len(s.Book.Members) > 1 && s.Book.Members[s.ID].Machine != ""
+}
+
 // Renew gives the node with its files in dir a new number, so that it joins again at its next start.
 // It is for a node that was removed from the book. No process may use dir.
 func Renew(dir string) error {

@@ -96,7 +96,7 @@ func (m *Machine) place() {
 		m.local(node).group.Suspend(others && disks[m.config.Self.ID].space == full)
 		switch {
 		case ok && m.outdated(node, status):
-			m.drop(node)
+			m.dropOutdated(node)
 			m.wake()
 		case !ok || len(wanted) == 0 && node == m.config.Self.ID: // it may have left during this pass, and must keep running
 		case len(wanted) == 0:
@@ -190,7 +190,7 @@ func (m *Machine) nodes() []membership.Node {
 }
 
 // open opens this machine's replica of a node's store, unless it is open. join may be nil.
-func (m *Machine) open(node membership.Node, join func(membership.Node, raftlog.StateMachine) (*raftlog.Group, error)) {
+func (m *Machine) open(node membership.Node, join func(membership.Node, *replica.Replica) (*raftlog.Group, error)) {
 	if m.local(node) != nil || !m.mayOpen(node) {
 		return
 	}
@@ -198,12 +198,8 @@ func (m *Machine) open(node membership.Node, join func(membership.Node, raftlog.
 	ctx, end := context.WithCancel(context.Background())
 	h := &localReplica{dir: m.config.dir(node), end: end,
 		lead: make(chan bool, 1), transferTo: make(chan membership.Node, 1), done: make(chan struct{})}
-	switch {
-	case join != nil:
-	case node == m.config.Self.ID && m.config.Bootstrap && !m.bootstrapped:
-		join = m.log.Create
-	default:
-		join = m.log.Join
+	if join == nil {
+		join = m.joinGroup
 	}
 	var err error
 	var damage string
@@ -228,6 +224,14 @@ func (m *Machine) open(node membership.Node, join func(membership.Node, raftlog.
 	go m.host(ctx, node, h)
 }
 
+// joinGroup connects a replica with its group. The first start of this machine's node creates that.
+func (m *Machine) joinGroup(node membership.Node, r *replica.Replica) (*raftlog.Group, error) {
+	if node == m.config.Self.ID && m.config.Bootstrap && !m.bootstrapped {
+		return m.log.Create(node, r)
+	}
+	return m.log.Join(node, r)
+}
+
 // detach ends the node's incarnation here, if there is one, and removes its replica from the list.
 func (m *Machine) detach(node membership.Node) *localReplica {
 	m.mu.Lock()
@@ -246,6 +250,16 @@ func (m *Machine) drop(node membership.Node) {
 	err := h.replica.Delete()
 	if err != nil {
 		m.config.Log.Warn("cannot delete a replica that is no longer needed", "node", node, "dir", h.dir, "err", err)
+	}
+}
+
+// dropOutdated is drop for a replica without which its group was rebuilt. It may have newer data, so it is only set aside.
+func (m *Machine) dropOutdated(node membership.Node) {
+	h := m.detach(node)
+	h.group.Drop()
+	m.forget(node)
+	if err := errors.Join(h.replica.Close(), m.setAside(node, divergedSuffix)); err != nil {
+		m.config.Log.Warn("cannot set aside a replica of a store that was rebuilt without it", "node", node, "dir", h.dir, "err", err)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lunemq/lunemq/cluster/membership"
 	"github.com/lunemq/lunemq/cluster/replication/raftlog"
+	"github.com/lunemq/lunemq/cluster/replication/replica"
 )
 
 // rebuildRequest is a call of Rebuild.
@@ -79,8 +80,19 @@ func (m *Machine) rebuild() {
 			if err := h.replica.Close(); err != nil {
 				m.config.Log.Warn("a replica was not closed cleanly", "node", node, "err", err)
 			}
-			m.open(node, m.log.Rebuild)
+			m.open(node, m.rebuildGroup)
 		}
 	default:
 	}
+}
+
+// rebuildGroup is raftlog.Log.Rebuild for a replica, which may lack the release of QoS 2 messages.
+func (m *Machine) rebuildGroup(node membership.Node, r *replica.Replica) (*raftlog.Group, error) {
+	g, err := m.log.Rebuild(node, r)
+	if err == nil {
+		if err = r.ForgetInbound(); err != nil {
+			g.Close()
+		}
+	}
+	return g, err
 }

@@ -6,7 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/cluster/membership"
+	"github.com/lunemq/lunemq/cluster/replication/replica"
 )
 
 // TestMachine_Rebuild: two of three machines seem to be gone for good. All nodes go on with the replicas of the third.
@@ -59,6 +61,13 @@ func TestMachine_RebuildBehind(t *testing.T) {
 		s.found(3)
 		s.await(3)
 		s.put(1, 0)
+		own := func() *replica.Store {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return s.runs[1].store
+		}
+		own().Commit(&store.Batch{Ops: []store.Op{{Kind: store.PutInbound, Key: session(0), PacketID: 7}}}, func(error) {})
+		s.put(1, 0)
 		s.stop(1, false)
 		s.awaitRun(1, true)
 		s.put(1, 1) // the first machine never hears of it
@@ -77,6 +86,12 @@ func TestMachine_RebuildBehind(t *testing.T) {
 		s.await(3)
 		s.awaitRun(1, false)
 		s.has(1, 2)
+		if ids, err := own().Queue(session(0), 0, func(store.Entry) bool { return true }); len(ids) > 0 || err != nil {
+			t.Errorf("the client may have released the packet identifiers %v (%v)", ids, err)
+		}
+		if c := s.all[1].config; !c.Store.Exists(c.dir(1) + divergedSuffix) {
+			t.Error("the newer replica was deleted")
+		}
 	})
 }
 

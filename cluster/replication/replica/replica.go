@@ -2,11 +2,13 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"io"
 	"sync"
 	"sync/atomic"
 
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/broker/store/datadir"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/cluster/replication/raftlog"
 )
@@ -44,6 +46,11 @@ func (c *Replica) Close() error { return c.store.Load().Close() }
 
 // Delete closes the replica and deletes it, after the group has been dropped.
 func (c *Replica) Delete() error { return c.store.Load().Delete() }
+
+// ForgetInbound is datadir.ForgetInbound for the only replica of a group that was just rebuilt. It bypasses the log.
+func (c *Replica) ForgetInbound() error {
+	return errors.Join(datadir.ForgetInbound(c.store.Load()), c.Sync())
+}
 
 // Scrub verifies the checksums of all files, see pebblestore.Store.Scrub.
 func (c *Replica) Scrub(ctx context.Context, pause func(bytes int64)) error {

@@ -3,10 +3,16 @@
 package cluster
 
 import (
+	"context"
+	"errors"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lunemq/lunemq/cmd/e2e/e2etest"
 )
@@ -44,4 +50,48 @@ func TestAcceptance_ReplaceMachine(t *testing.T) {
 	x.AwaitConverged()
 	x.AwaitReplicated()
 	x.CheckIntact(subs, 4)
+}
+
+// TestAcceptance_WrongStore: a member does not start without its cluster settings, and the store of a standalone broker does not
+// replace a member that has not failed over.
+func TestAcceptance_WrongStore(t *testing.T) {
+	t.Parallel() // it mostly waits
+	x := e2etest.NewCluster(t)
+	x.Replicas, x.Peers = 0, 1
+	var line []string
+	x.Prepare = func(i int, cmd *exec.Cmd) {
+		if i == 3 {
+			line = slices.Clone(cmd.Args)
+		}
+	}
+	x.Start(1)
+	x.Start(2, 3)
+	x.AwaitConverged()
+	x.AwaitReplicated()
+	subs := x.Subscribers(2, 3)
+	x.AwaitConverged()
+	x.Queue(subs)
+	x.Kill(2) // so that node 3 has no quorum for a failover
+	x.Kill(3)
+	refuses := func(args []string, want string) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if out, _ := exec.CommandContext(ctx, args[0], args[1:]...).CombinedOutput(); !strings.Contains(string(out), want) {
+			t.Fatalf("want %q in\n%s", want, out)
+		}
+	}
+	refuses([]string{line[0], "serve", "--conf", os.DevNull, "--set", "data_dir=" + filepath.Join(x.Data(3), "data")}, "belongs to a node of a cluster")
+	empty := func() {
+		if err := errors.Join(os.RemoveAll(x.Data(3)), e2etest.Mkdir(x.Data(3))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	empty()
+	e2etest.StartProcess(t, x.Data(3)).Stop()
+	refuses(line, "has replicas on other machines, and data_dir contains a different store")
+	empty()
+	x.Start(2, 3)
+	x.AwaitConverged()
+	x.CheckIntact(subs, 3)
 }
