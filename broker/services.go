@@ -61,7 +61,8 @@ var ErrServicePaused = core.ErrServicePaused
 
 // SetService adds or replaces a service. name is unique in the broker, and should begin with that of the plugin. When
 // it returns, the service's spools are fed on all nodes; a replacement neither misses nor repeats a message. It restarts
-// Service.Run, and does not wait for it. It fails if a spool is invalid, belongs to another service, or cannot be read.
+// Service.Run, and does not wait for it. In Reload, both happen when all plugins have reloaded.
+// It fails if a spool is invalid, belongs to another service, or cannot be read.
 //
 // The services of a plugin end, and their functions have returned, before Plugin.Stop is called.
 func (h *Host) SetService(name string, s Service) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/session"
+	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/telemetry/metric"
@@ -209,6 +210,9 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 	in.conn.limitMessageSize(&params)
 	reg.Expiry = in.conn.sessionExpiry(reg.Expiry)
 	reg.Offline.KeepsBacklog = cfg.KeepsBacklog(params.Online.Messages, reg.Offline.Messages)
+	if mod != nil {
+		reg.Override = queue.OverrideOf(reg.Offline, mod.MaxOfflineMessages != nil, mod.QueueType != nil)
+	}
 	// Only a queue in memory can be cut to max_offline_messages when the client disconnects.
 	params.Online.Spills = !params.Online.LIFO && (reg.Offline.Messages < 0 || reg.Offline.KeepsBacklog)
 	params.KeepsQueue = in.conn.srv.Tenants.WhenFull(in.conn.info.Key.Mountpoint) != tenancy.DropNew

@@ -524,6 +524,9 @@ func (n *Node) runLocked() {
 			r.cancel()
 		}
 	}
+	if n.services.reloads > 0 { // a service must not run before its spools are fed
+		return
+	}
 	for name, x := range n.services.byName {
 		if previous := n.runs[name]; active(x) && !x.retired && (previous == nil || previous.ctx.Err() != nil) {
 			n.runs[name] = n.start(x, previous)

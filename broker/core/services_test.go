@@ -260,7 +260,9 @@ func TestSpool_KeepsOldestWithForeignLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	guest.SetReady()
-	if err := guest.Abandon(time.Minute); err != nil { // it waits for deletions
+	guest.Server.Inject(guest.Started(), nil, &mqtt.Message{Topic: "t", Payload: make([]byte, 1000)}, nil)
+	brokertest.Eventually(t, func() bool { return guest.Node.Spool(c.Name).Stats().DroppedOldest == 1 }) // it does not grow either
+	if err := guest.Abandon(time.Minute); err != nil {                                                   // it waits for deletions
 		t.Fatal(err)
 	}
 

@@ -3,6 +3,7 @@ package session
 import (
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/acl"
+	"github.com/lunemq/lunemq/broker/session/queue"
 	"github.com/lunemq/lunemq/broker/store"
 )
 
@@ -17,7 +18,7 @@ func (s *State) Record() *store.Session {
 
 // User returns the part of the record that RestoreUser reads.
 func (s *State) User() store.User {
-	u := store.User{Principal: s.Principal, Owned: s.Owned, Grants: s.Grants.Encode(), Ended: s.ended.encode()}
+	u := store.User{Principal: s.Principal, Owned: s.Owned, Grants: s.Grants.Encode(), Ended: s.ended.encode(), Limits: uint32(s.Limits)}
 	if s.window != nil {
 		u.SentBelow = s.window.sentBelow
 	}
@@ -32,6 +33,7 @@ func (s *State) NameOnly() bool { return s.Principal.Identity().Source == mqtt.S
 func (s *State) RestoreUser(r *store.Session) {
 	u := store.ParseUser(r.Key.Mountpoint, r.Username)
 	s.Principal, s.Owned, s.Grants, s.ended = u.Principal, u.Owned, acl.DecodeGrants(u.Grants), decodeEnded(u.Ended)
+	s.Limits = queue.Override(u.Limits)
 	if u.SentBelow > 0 {
 		ensure(&s.window).sentBelow = u.SentBelow
 		s.number = max(s.number, u.SentBelow-1) // even if these messages are completed

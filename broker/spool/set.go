@@ -99,7 +99,8 @@ func (s *Set) Close() {
 	s.work.Wait()
 }
 
-// KeepOldest suspends, or resumes, the deletion of the oldest entries above a limit. It is for limits that may not be those of this store.
+// KeepOldest sets whether spools that drop their oldest entries may keep the size that they had at Open, even above their limits. It is for
+// limits that may not be those of this store.
 func (s *Set) KeepOldest(keep bool) {
 	s.keeps.Store(keep)
 	var all []*Spool

@@ -59,6 +59,7 @@ type Spool struct {
 	pending        []*run // entries above newest, in order
 	pendingBytes   int64
 	pendingEntries int64
+	loadedBytes    int64  // at the start
 	unsaved        int64  // bytes appended since the last checkpoint
 	marks          []mark // the entries that follow trimmed, as far as they were read
 	sparse         bool   // entries are removed out of order, so marks would become outdated

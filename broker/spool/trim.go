@@ -219,7 +219,7 @@ func (s *Spool) load() error {
 	}); err != nil {
 		return err
 	}
-	s.assigned = t.newest
+	s.assigned, s.loadedBytes = t.newest, t.bytes
 	s.applyLocked(t)
 	return s.findOldest()
 }
@@ -229,10 +229,14 @@ const checkpointBytes = 4 << 20
 
 // excessLocked returns how many bytes of the oldest entries must be dropped, if that is positive.
 func (s *Spool) excessLocked() int64 {
-	if !s.dropOldest || s.stats.MaxBytes == 0 || s.set.keeps.Load() {
+	if !s.dropOldest || s.stats.MaxBytes == 0 {
 		return 0
 	}
-	excess := s.stats.Bytes - s.stats.MaxBytes
+	limit := s.stats.MaxBytes
+	if s.set.keeps.Load() {
+		limit = max(limit, s.loadedBytes)
+	}
+	excess := s.stats.Bytes - limit
 	if excess > 0 && s.log != nil { // a log is full most of the time, and must not need a removal for each commit
 		excess += min(s.stats.MaxBytes/100, checkpointBytes)
 	}

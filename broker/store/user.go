@@ -14,6 +14,7 @@ type User struct {
 	Ended     string // ended subscriptions whose messages may remain, in a form of package session
 	// SentBelow says that the QoS 1 messages with a lower number are in flight, even those without Entry.PacketID.
 	SentBelow uint64
+	Limits    uint32 // a queue.Override
 }
 
 // Session.Username is principalPrefix and fields. Earlier versions know only [ownedPrefix] NAME [grantsSeparator GRANTS].
@@ -32,7 +33,7 @@ func Owner(name string, owned bool) string {
 }
 
 // Encode returns the value of Session.Username. If the login source is unknown, earlier versions can read it, and it
-// lacks Ended and SentBelow.
+// lacks Ended, SentBelow and Limits.
 func (u User) Encode() string {
 	id := u.Principal.Identity()
 	if id.Source == mqtt.SourceUnknown && !strings.HasPrefix(id.Name, principalPrefix) { // a plugin may have set any name
@@ -47,8 +48,11 @@ func (u User) Encode() string {
 	}
 	b := append(make([]byte, 0, 128), principalPrefix...)
 	b = appendTexts(appendNumber(appendIdentity(b, id), owned), u.Grants, u.Ended)
-	if u.SentBelow > 0 {
+	if u.SentBelow > 0 || u.Limits > 0 {
 		b = appendNumber(b, u.SentBelow)
+	}
+	if u.Limits > 0 {
+		b = appendNumber(b, uint64(u.Limits))
 	}
 	return string(b)
 }
@@ -57,7 +61,8 @@ func (u User) Encode() string {
 func ParseUser(mountpoint, s string) (u User) {
 	if rest, found := strings.CutPrefix(s, principalPrefix); found {
 		f := fields{rest: rest}
-		return User{Principal: f.principal(mountpoint), Owned: f.number() != 0, Grants: f.text(), Ended: f.text(), SentBelow: f.number()}
+		return User{Principal: f.principal(mountpoint), Owned: f.number() != 0, Grants: f.text(), Ended: f.text(), SentBelow: f.number(),
+			Limits: uint32(f.number())}
 	}
 	if i := strings.LastIndex(s, grantsSeparator); i >= 0 {
 		s, u.Grants = s[:i], s[i+len(grantsSeparator):]

@@ -13,7 +13,8 @@ func TestUser_RoundTrip(t *testing.T) {
 		for _, u := range []User{
 			{Principal: mqtt.Identity{Mountpoint: "m", Name: name}.Principal()},
 			{Principal: mqtt.Identity{Mountpoint: "m", Name: name}.Principal(), Owned: true, Grants: "{}"},
-			{mqtt.Identity{Mountpoint: "m", Source: "users", Name: name, Generation: 7}.Principal(), true, "{}", "ended", 9},
+			{mqtt.Identity{Mountpoint: "m", Source: "users", Name: name, Generation: 7}.Principal(), true, "{}", "ended", 9, 0},
+			{Principal: mqtt.Identity{Mountpoint: "m", Source: "users", Name: name}.Principal(), Limits: 15},
 		} {
 			if got := ParseUser("m", u.Encode()); got != u {
 				t.Errorf("got %+v, want %+v", got, u)

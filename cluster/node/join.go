@@ -1,7 +1,9 @@
 package node
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -189,8 +191,9 @@ func (n *node) checkSuccessor() (err error) {
 		}
 		defer st.Close()
 	}
+	self := binary.BigEndian.AppendUint64(nil, uint64(n.member.ID)) // the store has this identity after a start without etcd
 	for _, name := range []string{format.Identity, format.Backup} {
-		if value, err := store.ReadRecord(st, name); err != nil || value != nil {
+		if value, err := store.ReadRecord(st, name); err != nil || value != nil && !bytes.Equal(value, self) {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -82,12 +83,23 @@ func keepConcurrent(tx *shared.Tx, before, now map[string]string) (contested []s
 		if strings.TrimRight(value, " ") == strings.TrimRight(before[key], " ") {
 			continue
 		}
-		if own, _ := tx.Get(key); own != value {
+		if own, _ := tx.Get(key); !sameChange(own, value) {
 			contested = append(contested, key)
 		}
 		tx.Put(key, value+" ") // a new value, but the same JSON
 	}
 	return contested
+}
+
+// sameChange reports whether two records differ at most in the field "at", the time of their command.
+func sameChange(a, b string) bool {
+	var x, y map[string]any
+	if json.Unmarshal([]byte(a), &x) != nil || json.Unmarshal([]byte(b), &y) != nil {
+		return a == b
+	}
+	delete(x, "at")
+	delete(y, "at")
+	return reflect.DeepEqual(x, y)
 }
 
 // mirrorRetry is the time after which a record that has failed is applied again.

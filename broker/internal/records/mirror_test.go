@@ -53,4 +53,7 @@ func TestShare_Concurrent(t *testing.T) {
 			t.Errorf("%s: the node has a = %v, and the error is %v", key, a, err)
 		}
 	}
+	if err := set("a", `{"at":1}`, func() { _ = set("a", `{"at":2}`, func() {}) }); err != nil {
+		t.Errorf("the same change twice: %v", err)
+	}
 }

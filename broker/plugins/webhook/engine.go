@@ -248,6 +248,19 @@ func (e *Engine) Deregister(w Webhook) error {
 	return nil
 }
 
+// replace is Deregister and Register, without a moment at which the hook is not called.
+func (e *Engine) replace(w Webhook) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	edits := e.deps.Edits
+	if edits == nil {
+		return errOff
+	}
+	edits.added, edits.removed = append(slices.DeleteFunc(edits.added, w.same), w), append(edits.removed, w)
+	e.refreshLocked()
+	return nil
+}
+
 func (e *Engine) find(w Webhook) bool {
 	return slices.ContainsFunc((*e.targets.Load())[w.Hook], func(t *target) bool { return t.same(w) })
 }

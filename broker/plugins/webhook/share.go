@@ -83,10 +83,18 @@ func (p *plugin) applyShared(ctx context.Context, host *broker.Host, e *Engine) 
 				return errors.New("it was registered with an API key, and " + why + "; register it with lunemq-admin on a node")
 			}
 		}
-		if present { // with other options, if this node has missed that it was deregistered in between
+		done := func(context.Context, *admin.Call) (admin.Result, error) { return nil, nil }
+		switch {
+		case !s.Register:
 			_, err = persist.deregister(ctx, c, func(context.Context, *admin.Call) (admin.Result, error) { return nil, e.Deregister(w) })
-		}
-		if err == nil && s.Register && !e.find(w) {
+		case present: // with other options: this node has missed that it was deregistered in between
+			if err = e.replace(w); err == nil {
+				_, err = persist.deregister(ctx, c, done)
+			}
+			if err == nil {
+				_, err = persist.register(ctx, c, done)
+			}
+		case !e.find(w):
 			_, err = persist.register(ctx, c, func(context.Context, *admin.Call) (admin.Result, error) { return nil, e.Register(w) })
 		}
 		return err

@@ -21,6 +21,46 @@ type Limits struct {
 	KeepsBacklog bool
 }
 
+// Override has the offline limits of a session that differ from the settings, because a plugin has chosen them. It is stored with the
+// session. The zero value changes nothing.
+type Override uint32
+
+// The lowest bits of an Override. Above them is Messages + 2, or 0.
+const (
+	overrideType Override = 1 << iota
+	overrideLIFO
+	overrideKeepsBacklog
+	overrideMessages
+)
+
+// OverrideOf returns the Override that applies the number of messages, the type, or both, of l.
+func OverrideOf(l Limits, messages, queueType bool) (o Override) {
+	if messages {
+		o = overrideMessages * Override(min(max(l.Messages, -1), int(^Override(0)/overrideMessages)-2)+2)
+		if l.KeepsBacklog {
+			o |= overrideKeepsBacklog
+		}
+	}
+	if queueType {
+		o |= overrideType
+		if l.LIFO {
+			o |= overrideLIFO
+		}
+	}
+	return o
+}
+
+// Apply returns l with the override.
+func (o Override) Apply(l Limits) Limits {
+	if o >= overrideMessages {
+		l.Messages, l.KeepsBacklog = int(o/overrideMessages)-2, o&overrideKeepsBacklog != 0
+	}
+	if o&overrideType != 0 {
+		l.LIFO = o&overrideLIFO != 0
+	}
+	return l
+}
+
 // Stored returns the limits of a queue that continues in the store.
 func (l Limits) Stored() Limits {
 	if l.StoredBytes > 0 {

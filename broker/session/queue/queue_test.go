@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"math"
 	"math/rand"
 	"testing"
 
@@ -163,5 +164,22 @@ func TestTake(t *testing.T) {
 		if q.Len() != 5 || q.Bytes() != sum || q.AtMostOnce() != 5 {
 			t.Errorf("%d messages, %d of QoS 0, %d bytes of %d", q.Len(), q.AtMostOnce(), q.Bytes(), sum)
 		}
+	}
+}
+
+func TestOverride(t *testing.T) {
+	settings := Limits{Messages: 7, Bytes: 100, LIFO: true, KeepsBacklog: true}
+	for _, own := range []Limits{{Messages: -1}, {Messages: 0, LIFO: true}, {Messages: 5000, KeepsBacklog: true}} {
+		want := own
+		want.Bytes = settings.Bytes
+		if got := OverrideOf(own, true, true).Apply(settings); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+		if got := OverrideOf(own, false, false); got != 0 || got.Apply(settings) != settings {
+			t.Errorf("%+v: an override of nothing is %d", own, got)
+		}
+	}
+	if got := OverrideOf(Limits{Messages: math.MaxInt}, true, false).Apply(settings); got.Messages < 500_000_000 || !got.LIFO {
+		t.Errorf("got %+v", got)
 	}
 }

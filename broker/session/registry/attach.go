@@ -25,9 +25,10 @@ type Connection struct {
 	Expiry        time.Duration // session expiry interval
 	Will          *mqtt.Will
 	Offline       queue.Limits
-	SuppressWills bool   // suppress_lwt_on_session_takeover
-	Owns          bool   // the session belongs to the user of Info alone: session_owner = user
-	Inherits      string // see hook.Login.Inherits
+	Override      queue.Override // the part of Offline that a plugin has chosen
+	SuppressWills bool           // suppress_lwt_on_session_takeover
+	Owns          bool           // the session belongs to the user of Info alone: session_owner = user
+	Inherits      string         // see hook.Login.Inherits
 	// Checked has the filters, as sent, that the client was authorized to take over from another user's session.
 	Checked map[string]bool
 	// Began is when the client asked for its session. A delayed will that was due by then is published. It may be zero.
@@ -221,7 +222,7 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		c.st.ResetGrants(b)
 	}
 	c.st.Principal, c.st.Owned, c.st.Started = n.Info.Principal, n.Owns, uint32(now.Unix())
-	c.st.Grants = n.Info.Grants()
+	c.st.Grants, c.st.Limits = n.Info.Grants(), n.Override
 	r.releaseRoom(&n)
 	c.Account()
 	c.confine()

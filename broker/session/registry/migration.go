@@ -313,7 +313,7 @@ func (v Migrations) BeginArrival(now time.Time, rec *store.Session, last uint64,
 	c.begin(now, last+1<<32)
 	c.st.RestoreUser(rec)
 	c.setPayer(ledger.Payer(c.key.Mountpoint, c.st.Principal))
-	c.st.Expiry, c.offline = rec.Expiry, unique.Make(limits)
+	c.st.Expiry, c.offline = rec.Expiry, unique.Make(c.st.Limits.Apply(limits))
 	c.ensurePending().transit, c.pending.arriving = x, &arriving{}
 	b.AddSession(rec)
 	b.Sync = true
@@ -465,13 +465,13 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 		}
 		slices.Sort(ids)
 		ids = slices.Compact(ids)
-		if len(ids) == 0 || d.Separate || d.Share != nil {
+		if len(ids) == 0 || d.Separate || d.Moved || d.Share != nil {
 			ids = []uint32{d.SubscriptionID}
 		}
 		to, d.Separate = c, d.Separate || len(ids) > 1
 		v.r.Metrics.DeliveriesMade.Inc(int64(len(ids)))
 		for _, d.SubscriptionID = range ids {
-			outcomes = append(outcomes, c.deliverLocked(now, m, d, c.wouldDropForDisk(m.Size(), &d), b))
+			outcomes = append(outcomes, c.deliverLocked(now, m, d, d.Moved && c.takesMoved() || c.wouldDropForDisk(m.Size(), &d), b))
 		}
 	})
 	for i, o := range outcomes {

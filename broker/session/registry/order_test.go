@@ -184,7 +184,7 @@ func TestMove_DuringCleanStart(t *testing.T) {
 		r.Detach(time.Now(), c, conn, false)
 		d, topics := mqtt.Delivery{QoS: mqtt.AtLeastOnce, Moved: true}, []string{"1", "2", "3"}
 		var b store.Batch
-		if c.deliverMoved(time.Now(), &mqtt.Message{Topic: "local", QoS: d.QoS}, d, &b) {
+		if c.deliverMoved(time.Now(), &mqtt.Message{Topic: "local", QoS: d.QoS}, d, false, &b) {
 			t.Error("a move on this node is not refused")
 		}
 		for _, topic := range topics {

@@ -165,7 +165,7 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 			if local, is := to.(*Client); !is {
 				to.Deliver(now, packet.Single(&m), d, mqtt.Offline, &b)
 				c.reg.Metrics.DeliveriesHandedOver.Inc(1) // the link counts a delivery of its own
-			} else if !local.deliverMoved(now, &m, d, &b) {
+			} else if !local.deliverMoved(now, &m, d, false, &b) {
 				stopped = errConnecting
 				break
 			}

@@ -38,7 +38,7 @@ func (r *Registry) Reserve(n *Connection, b *store.Batch) (err error) {
 	rec := c.st.Record()
 	if persistent && !n.CleanStart && c.st.Persistent() && n.Continues(c.st.Principal) { // it is resumed; Attach stores another user
 		u := c.st.User()
-		u.Principal, u.Owned, u.Grants = n.Info.Principal, n.Owns, n.Info.Grants().Encode()
+		u.Principal, u.Owned, u.Grants, u.Limits = n.Info.Principal, n.Owns, n.Info.Grants().Encode(), uint32(n.Override)
 		rec.Username, rec.Expiry = u.Encode(), n.Expiry
 		n.session = c.st
 	}

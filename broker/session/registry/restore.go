@@ -66,7 +66,8 @@ func Read(rec *store.Session, read store.QueueReader, limits queue.Limits, budge
 	}
 	k = StoredQueue{Inbound: sum.Inbound, More: sum.Messages, MoreBytes: sum.Bytes, Last: sum.Last, Sent: sum.Sent}
 	if k.More > 0 {
-		k.sentBelow = store.ParseUser(rec.Key.Mountpoint, rec.Username).SentBelow
+		u := store.ParseUser(rec.Key.Mountpoint, rec.Username)
+		k.sentBelow, limits = u.SentBelow, queue.Override(u.Limits).Apply(limits)
 		if rec.Offline.IsZero() && !limits.LIFO { // after a crash; with LIFO the order tells nothing
 			k.sentBelow = max(k.sentBelow, k.Sent)
 		}
@@ -104,7 +105,7 @@ func (k StoredQueue) withEntries(rec *store.Session, read store.QueueReader, lim
 }
 
 // Restore adds a stored session as an offline client. A session that was connected when the broker
-// crashed counts as offline since now. limits are those of its offline queue until it connects.
+// crashed counts as offline since now. limits are those of its offline queue until it connects, unless it has its own.
 //
 // Spec: MQTT 5.0 §4.1; the expiry interval continues across a restart.
 func (r *Registry) Restore(now time.Time, rec *store.Session, kept StoredQueue, limits queue.Limits) *Client {
@@ -113,7 +114,7 @@ func (r *Registry) Restore(now time.Time, rec *store.Session, kept StoredQueue, 
 	c.restore(now, rec, kept, limits)
 	if kept.Sent > 0 && rec.Offline.IsZero() { // the session's next record says that the store has all identifiers
 		var b store.Batch
-		c.st.PutIdentifiers(&b, limits.LIFO)
+		c.st.PutIdentifiers(&b, c.limits().LIFO)
 		r.commit(&b, nil)
 	}
 	r.Metrics.QueueInitializedFromStorage.Inc(1)
@@ -145,7 +146,7 @@ func (c *Client) restore(now time.Time, rec *store.Session, kept StoredQueue, li
 	c.st.Restore(rec, kept.Entries, kept.Inbound, kept.More, kept.MoreBytes, kept.sentBelow)
 	c.setPayer(ledger.Payer(c.key.Mountpoint, c.st.Principal))
 	c.st.Continue(kept.Last, rec.Offline.IsZero())
-	c.offline = unique.Make(limits)
+	c.offline = unique.Make(c.st.Limits.Apply(limits))
 	c.keepBacklog()
 	since := rec.Offline
 	if since.IsZero() {

@@ -99,7 +99,7 @@ func (s *state) write(dir string) error { return member.Save(filepath.Join(dir, 
 func HasReplicas(dir string) bool {
 	var s state
 	text, err := os.ReadFile(filepath.Join(dir, stateFile))
-	return err == nil && json.Unmarshal(text, &s) == nil && s.Book != nil && len(s.Book.Members) > 1 && s.Book.Members[s.ID].Machine != ""
+	return err == nil && json.Unmarshal(text, &s) == nil && s.Book != nil && len(s.Book.Members) > 2 && s.Book.Members[s.ID].Machine != ""
 }
 
 // Renew gives the node with its files in dir a new number, so that it joins again at its next start.
