@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/lunemq/lunemq/broker"
@@ -12,7 +13,7 @@ import (
 	"github.com/lunemq/lunemq/cluster/clustertest/scenario"
 )
 
-// TestQueueMove_FullTargetOnAnotherNode: the target takes the messages that the source has deleted.
+// TestQueueMove_FullTargetOnAnotherNode: what does not fit stays.
 func TestQueueMove_FullTargetOnAnotherNode(t *testing.T) {
 	scenario.ThreeNodes(t, "offline", clustertest.Options{Set: []string{"max_offline_messages=4"}}, func(t *testing.T, x *clustertest.Nodes) {
 		for node, id := range []string{"c", "target"} {
@@ -22,11 +23,12 @@ func TestQueueMove_FullTargetOnAnotherNode(t *testing.T) {
 		}
 		scenario.Converge(x)
 		scenario.PublishEach(t, scenario.Publisher(x, 1), scenario.Numbers(3)...)
-		t.Log(x.Node(1).Broker.Admin("queue move client-id=c to=target --yes"))
-		scenario.Converge(x)
-		if got := scenario.ReceiveAll(t, scenario.Reconnect(t, x.Node(2), scenario.Persistent("target"))); len(got) != 6 {
-			t.Errorf("got %v", got)
+		if got := x.Node(1).Broker.Admin("queue move client-id=c to=target --yes"); !strings.Contains(got, "the target queue is full") {
+			t.Error(got)
 		}
+		scenario.Converge(x)
+		scenario.Expect(t, scenario.Reconnect(t, x.Node(2), scenario.Persistent("target")), "0", "1", "2", "0")
+		scenario.Expect(t, scenario.ExpectResumed(t, x.Node(1)), "1", "2")
 	})
 }
 

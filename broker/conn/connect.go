@@ -211,7 +211,8 @@ func (in *reader) admit(now time.Time, p *packet.Connect, mod *hook.RegisterResu
 	reg.Expiry = in.conn.sessionExpiry(reg.Expiry)
 	reg.Offline.KeepsBacklog = cfg.KeepsBacklog(params.Online.Messages, reg.Offline.Messages)
 	if mod != nil {
-		reg.Override = queue.OverrideOf(reg.Offline, mod.MaxOfflineMessages != nil, mod.QueueType != nil)
+		ownLength := mod.MaxOfflineMessages != nil || reg.Offline.KeepsBacklog != cfg.OfflineLimits().KeepsBacklog
+		reg.Override = queue.OverrideOf(reg.Offline, ownLength, mod.QueueType != nil)
 	}
 	// Only a queue in memory can be cut to max_offline_messages when the client disconnects.
 	params.Online.Spills = !params.Online.LIFO && (reg.Offline.Messages < 0 || reg.Offline.KeepsBacklog)

@@ -520,7 +520,8 @@ func (n *Node) update(change func()) {
 func (n *Node) runLocked() {
 	active := func(x *service) bool { return n.ready && !n.stopped && (!n.paused || x.RunsWhileLeaving) }
 	for name, r := range n.runs {
-		if !active(r.service) || r.service != n.services.byName[name] || r.service.retired {
+		next := n.services.byName[name]
+		if !active(r.service) || next == nil || next != r.service && n.services.reloads == 0 || r.service.retired {
 			r.cancel()
 		}
 	}

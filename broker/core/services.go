@@ -124,11 +124,13 @@ func (s *Services) Reload(f func()) {
 	s.mu.Lock()
 	s.reloads++
 	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.reloads--
+		_ = s.applyLocked() // it opens no spool
+	}()
 	f()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.reloads--
-	_ = s.applyLocked() // it opens no spool
 }
 
 func (s *Services) checkLocked(owner, name string, x *Service) error {

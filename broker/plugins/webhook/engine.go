@@ -258,6 +258,7 @@ func (e *Engine) replace(w Webhook) error {
 	}
 	edits.added, edits.removed = append(slices.DeleteFunc(edits.added, w.same), w), append(edits.removed, w)
 	e.refreshLocked()
+	edits.removed = slices.DeleteFunc(edits.removed, w.same) // the next configuration lacks the old one
 	return nil
 }
 

@@ -49,8 +49,9 @@ func (c *Client) DeliverAdmitted(now time.Time, m *mqtt.Message, d mqtt.Delivery
 }
 
 // deliverMoved is Deliver for a message that an operator moves, and that therefore has no subscription. It returns false while the client is
-// replacing its session. remote is set for a message from another node. The caller calls Flush.
-func (c *Client) deliverMoved(now time.Time, m *mqtt.Message, d mqtt.Delivery, remote bool, b *store.Batch) (taken bool) {
+// replacing its session. admitted is set for a message from another node, which has asked for room, and has
+// deleted it since. The caller calls Flush.
+func (c *Client) deliverMoved(now time.Time, m *mqtt.Message, d mqtt.Delivery, admitted bool, b *store.Batch) (taken bool) {
 	o, taken := func() (outcome, bool) {
 		c.Lock()
 		defer c.Unlock()
@@ -60,15 +61,11 @@ func (c *Client) deliverMoved(now time.Time, m *mqtt.Message, d mqtt.Delivery, r
 		case !c.acceptsDelivery(m, d):
 			return outcome{to: expected}, true
 		}
-		return c.deliverLocked(now, m, d, remote && c.takesMoved(), b), true
+		return c.deliverLocked(now, m, d, admitted, b), true
 	}()
 	c.delivered(now, m, d, b, o)
 	return taken
 }
-
-// takesMoved reports whether a message that an operator has moved from another node may exceed the limits of the queue. That node cannot
-// know them, and has deleted the message. A tenant must not gather all its quotas on one node in this way.
-func (c *Client) takesMoved() bool { return !c.reg.pools.queues.FarAboveLimit(c.key.Mountpoint) }
 
 // replacing reports whether the batch that deletes the client's earlier session is not submitted yet. It would delete a message that is
 // stored meanwhile. Called with the lock held.

@@ -471,7 +471,7 @@ func (v Migrations) DeliverForwarded(now time.Time, key mqtt.SessionKey, m *mqtt
 		to, d.Separate = c, d.Separate || len(ids) > 1
 		v.r.Metrics.DeliveriesMade.Inc(int64(len(ids)))
 		for _, d.SubscriptionID = range ids {
-			outcomes = append(outcomes, c.deliverLocked(now, m, d, d.Moved && c.takesMoved() || c.wouldDropForDisk(m.Size(), &d), b))
+			outcomes = append(outcomes, c.deliverLocked(now, m, d, d.Moved || c.wouldDropForDisk(m.Size(), &d), b))
 		}
 	})
 	for i, o := range outcomes {

@@ -121,6 +121,8 @@ var (
 type Recipient interface {
 	// Room reports whether the queue takes one more message.
 	Room() bool
+	// Fit returns how many of the next messages, which have these sizes, may be given to it while it has Room. It may wait for another node.
+	Fit(ctx context.Context, sizes []int) (int, error)
 	// Deliver is that of router.Subscriber. A message that is added to b counts as delivered.
 	Deliver(now time.Time, burst *packet.Burst, d mqtt.Delivery, least mqtt.Readiness,
 		b *store.Batch) (n int, flush bool)
@@ -152,9 +154,17 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 		if err := c.reg.Store.Refuses(true); err != nil {
 			return err
 		}
+		sizes := make([]int, len(page))
+		for i := range page {
+			sizes[i] = page[i].Message.Size()
+		}
+		fit, err := to.Fit(ctx, sizes)
+		if err != nil {
+			return err
+		}
 		b := store.Batch{Admitted: true}
 		c.Lock()
-		items, err := c.take(page, &b)
+		items, err := c.take(page[:fit], &b)
 		c.Unlock()
 		now, i, stopped := time.Now(), 0, errFull
 		for ; i < len(items) && to.Room(); i++ {
@@ -171,8 +181,10 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 			}
 		}
 		n += i
-		if i < len(items) {
+		if i < len(items) || fit < len(page) {
 			err = errors.Join(err, stopped)
+		}
+		if i < len(items) {
 			for _, it := range c.giveBack(items[i:], &b) { // the session has ended, or the message has QoS 0
 				c.reg.Dropped(c.key, it.Message, mqtt.DropOperator)
 			}
@@ -208,6 +220,29 @@ func (c *Client) Room() bool {
 		return c.conn.HasRoom(1) && c.overQuota(size, &d, false) == mqtt.DropNone
 	}
 	return c.full(size, d, false) == mqtt.DropNone
+}
+
+// Fit implements Recipient. Room alone decides.
+func (c *Client) Fit(_ context.Context, sizes []int) (int, error) { return len(sizes), nil }
+
+// Fit is Recipient.Fit for a caller on another node, which cannot ask for Room. It returns ErrMigrating if the session is not here.
+func (v Migrations) Fit(key mqtt.SessionKey, sizes []int) (fit int, err error) {
+	err = ErrMigrating
+	v.r.with(key, func(c *Client) {
+		if c.arriving() {
+			return
+		}
+		err = nil
+		n, bytes := c.st.Queued()
+		d, added := mqtt.Delivery{QoS: mqtt.AtLeastOnce}, 0
+		for ; fit < len(sizes) && c.queueLimits().Fits(n+fit, bytes+added, sizes[fit]); fit++ {
+			added += sizes[fit]
+			if c.full(added, d, false) != mqtt.DropNone {
+				break
+			}
+		}
+	})
+	return fit, err
 }
 
 // evict ends the current connection. The caller handles the will. Called with the lock held.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/mqtt"
-	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/routing/router"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
@@ -433,37 +432,3 @@ func (m *Migrator) dismiss(from membership.Node, msg *migration.Message, b *stor
 		done(w.settle())
 	}})
 }
-
-// recipient is a client of another node to which an operator moves messages. The commit that takes them from one
-// session puts them into the handoff queue for the other.
-type recipient struct {
-	migrator *Migrator
-	p        *peer.Peer
-	name     string
-}
-
-// Elsewhere is registry.Deps.Elsewhere.
-func (m *Migrator) Elsewhere(key mqtt.SessionKey) registry.Recipient {
-	name := format.SessionName(key)
-	if p := m.members.Peer(m.table.Lookup(name).Node); p != nil {
-		return recipient{m, p, name}
-	}
-	return nil
-}
-
-// Room implements registry.Recipient.
-func (r recipient) Room() bool {
-	return r.migrator.members.Peer(r.p.ID) == r.p && r.p.HasRoom(format.ParseSession(r.name).Mountpoint)
-}
-
-// Deliver implements registry.Recipient.
-func (r recipient) Deliver(now time.Time, run *packet.Burst, d mqtt.Delivery, _ mqtt.Readiness,
-	b *store.Batch) (n int, flush bool) {
-	for i := range run.Count {
-		r.migrator.pass(now, r.p.ID, r.name, forwardHeader{operator: true}, run.Message(i), d, b)
-	}
-	return run.Count, true
-}
-
-// Flush implements registry.Recipient.
-func (r recipient) Flush(now time.Time) { r.p.Flush(now) }

@@ -16,6 +16,7 @@
 //	formers.go   earlier owners learn of changed subscriptions meanwhile
 //	replace.go   sessions that lose to a later generation, see package recovery
 //	orphans.go   messages for the sessions of a removed node
+//	recipient.go queue move to a session of another node
 //	records.go   what a restart needs
 //
 // # Locks

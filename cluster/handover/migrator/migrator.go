@@ -103,6 +103,7 @@ func New(n *local.Node, tb *table.Table, peers *members.Members, calls *call.Cal
 	transfers.SetPool(transfer.TenantPool(n, "migration_pages", 32))
 	transfers.Hold(transfer.Backlog, m.servePage)
 	calls.Handle(call.Wanted, m.serveWanted)
+	calls.Handle(call.Fit, m.serveFit)
 	calls.Handle(call.Queue, m.sendQueue)
 	return m, nil
 }

@@ -36,6 +36,7 @@ const (
 	Page                    // transfer
 	CatchUp                 // records
 	Wills                   // wills
+	Fit                     // migrator
 	methods
 )
 

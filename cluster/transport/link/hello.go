@@ -12,8 +12,8 @@ import (
 // Versions of the protocol that this build speaks. A link uses the greatest one that both sides speak, see State.Version.
 // A release that changes the protocol raises Newest, and keeps the version of the release before it for rolling upgrades.
 const (
-	Oldest = 11
-	Newest = 11
+	Oldest = 12
+	Newest = 12
 )
 
 // Hello is the first message of each side, and describes its node.
