@@ -25,14 +25,20 @@ func rejoin(_ context.Context, p process, o options) int {
 	if err == nil {
 		err = res.Err()
 	}
+	replicated := false
 	if err == nil {
+		replicated = etcd.HasReplicas(filepath.Join(broker.Core(res).DataDir, datadir.Cluster))
 		err = renewMember(broker.Core(res).DataDir)
 	}
 	if err != nil {
 		fmt.Fprintln(p.stderr, "lunemq rejoin:", err)
 		return 1
 	}
-	fmt.Fprintln(p.stdout, "this node joins its cluster as a new member when it starts")
+	fmt.Fprintln(p.stdout, "this node has given up its identity; with cluster settings, it joins its cluster as a new member when it starts")
+	if replicated {
+		fmt.Fprintln(p.stdout, "warning: its store had replicas. If the node failed over before it was removed, this copy is out of date, "+
+			"and its messages would be delivered again: empty data_dir instead")
+	}
 	return 0
 }
 

@@ -106,6 +106,25 @@ func TestQueue_MoveFull(t *testing.T) {
 	takeAll(t, b, "from", 5, func(i int) bool { return i > 1 })
 }
 
+// TestQueue_MoveRefused: a message that the target would drop stays.
+func TestQueue_MoveRefused(t *testing.T) {
+	b := brokertest.Start(t, brokertest.Options{Set: []string{"max_queue_bytes=100KB"}})
+	pub, _ := b.Connect(packet.Connect{ClientID: "pub", CleanStart: true})
+	for id, size := range map[string]int{"from": 90_000, "to": 20_000} {
+		c, _ := b.Connect(persistentConnect(id))
+		c.Subscribe(mqtt.AtLeastOnce, id)
+		c.Close()
+		offline(t, b, mqtt.SessionKey{ClientID: id})
+		pub.Publish(packet.Publish{QoS: 1, Topic: id, Payload: make([]byte, size)})
+	}
+	if got := b.Admin("queue move client-id=from to=to --yes"); !strings.Contains(got, "the target queue is full") {
+		t.Error(got)
+	}
+	if got := ask(t, b, "SELECT client_id, queue_size FROM queues WHERE queue_size > 0"); got != "from 1\nto 1\n" {
+		t.Error(got)
+	}
+}
+
 // TestRetain_Bulk: retained messages are listed page by page, and deleted by
 // filter after a look.
 func TestRetain_Bulk(t *testing.T) {

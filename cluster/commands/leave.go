@@ -71,6 +71,9 @@ var errHasReplicas = errors.New("this node has left, but its machine still has r
 // outcome returns the answer for a running node that is about to leave. The last line is VerneMQ's answer.
 func (c *Commands) outcome(n membership.Node) admin.Text {
 	text := fmt.Sprintf("Persistent sessions migrated to the other nodes, with their messages: %d.\n", len(c.Members.Sessions(n)))
+	if m, _ := c.Node.Directory.View().Member(n); m.Machine != "" && m.Machine != m.Address {
+		text += "The node had failed over, so the store on its own machine is out of date. If that machine returns, empty its data_dir.\n"
+	}
 	if c.Node.HasReplicas(n) && len(c.Node.Directory.View().Members) == 3 {
 		text += "Two nodes remain, so stores are not replicated. Until a third node joins, the sessions of a node are unavailable while it is down, and losing a disk loses its messages.\n"
 	}

@@ -221,7 +221,7 @@ func explainRemoval(err error) error {
 		return fmt.Errorf("%w: if no other process runs as this node, start it again: other nodes send it the retained messages that it lacks", err)
 	}
 	if errors.Is(err, membership.ErrRemoved) {
-		return fmt.Errorf("%w: run lunemq rejoin to make it a new member, with its sessions", err)
+		return fmt.Errorf("%w: run lunemq rejoin to make it a new member, with its sessions; if it had failed over, empty data_dir instead", err)
 	}
 	return err
 }

@@ -91,7 +91,7 @@ func (n *node) Open(p *broker.Parent) error {
 	if cfg.Members.Mode == etcd.Off {
 		if etcd.HasReplicas(filepath.Join(n.core.DataDir, datadir.Cluster)) { // its store may be out of date, and its replicas would miss all changes
 			return errors.New("data_dir belongs to a node of a cluster, but the configuration has no cluster: restore the cluster.etcd settings; " +
-				"to run this broker on its own, first remove it with lunemq-admin cluster leave, or run lunemq rejoin if its cluster is gone")
+				"to run this broker on its own, start it with them and run lunemq-admin cluster leave on it, or run lunemq rejoin if it was removed or its cluster is gone")
 		}
 		return nil
 	}

@@ -61,7 +61,7 @@ func (r *Records) Share(ctx context.Context, c *admin.Call, collection string, r
 	}
 	_, _ = c.On(ctx, answered, "records", "apply")
 	if len(contested) > 0 {
-		return fmt.Errorf("another command has changed %s at the same time, and all nodes have its result; check that, and repeat this command",
+		return fmt.Errorf("another command has changed the shared record %q at the same time, and all nodes have its result; check that, and repeat this command",
 			strings.Join(contested, ", "))
 	}
 	return nil

@@ -64,7 +64,7 @@ func (r commands) queueCommands() []admin.Command {
 		},
 		{
 			Path: "queue move", Confine: admin.ConfineFlag("mountpoint"), Changes: true, Scope: admin.ScopeAny,
-			Doc:  "Move queued messages to another client\n\nBoth clients must have the same mountpoint; they may be on different nodes. Messages in\nflight and messages that do not fit in the target queue are not moved. Without --yes, only\nshows what would be moved.",
+			Doc:  "Move queued messages to another client\n\nBoth clients must have the same mountpoint; they may be on different nodes. Messages in\nflight and messages that do not fit in the target queue are not moved. A moved message no longer\nbelongs to a share group. Without --yes, only shows what would be moved.",
 			Args: []admin.Arg{id, {Name: "to", Doc: "client identifier of the receiver", Required: true}}, Flags: append(slices.Clone(flags), yes),
 			Run: func(ctx context.Context, c *admin.Call) (admin.Result, error) {
 				mountpoint, _ := c.Flag("mountpoint")

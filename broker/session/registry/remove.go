@@ -112,7 +112,7 @@ func (c *Client) Discard(ctx context.Context, is func(*QueuedMessage) bool, reas
 
 // Errors that end a move.
 var (
-	errFull       = errors.New("the target queue is full; the remaining messages were not moved")
+	errFull       = errors.New("the target queue is full, or its client may not receive the next message; the remaining messages were not moved")
 	errConnecting = errors.New("the target client is just connecting; repeat the command for the remaining messages")
 )
 
@@ -121,13 +121,19 @@ var (
 type Recipient interface {
 	// Room reports whether the queue takes one more message.
 	Room() bool
-	// Fit returns how many of the next messages, which have these sizes, may be given to it while it has Room. It may wait for another node.
-	Fit(ctx context.Context, sizes []int) (int, error)
+	// Fit returns how many of the next messages may be given to it while it has Room. It may wait for another node.
+	Fit(ctx context.Context, offers []Offer) (int, error)
 	// Deliver is that of router.Subscriber. A message that is added to b counts as delivered.
 	Deliver(now time.Time, burst *packet.Burst, d mqtt.Delivery, least mqtt.Readiness,
 		b *store.Batch) (n int, flush bool)
 	// Flush sends the delivered messages. Called once b is submitted.
 	Flush(now time.Time)
+}
+
+// Offer describes a message for Recipient.Fit.
+type Offer struct {
+	Topic string
+	Size  int // mqtt.Message.Size
 }
 
 // recipient returns the client with a key on any node, nil if there is none.
@@ -154,11 +160,11 @@ func (c *Client) move(ctx context.Context, to Recipient, is func(*QueuedMessage)
 		if err := c.reg.Store.Refuses(true); err != nil {
 			return err
 		}
-		sizes := make([]int, len(page))
-		for i := range page {
-			sizes[i] = page[i].Message.Size()
+		offers := make([]Offer, len(page))
+		for i, h := range page {
+			offers[i] = Offer{h.Message.Topic, h.Message.Size()}
 		}
-		fit, err := to.Fit(ctx, sizes)
+		fit, err := to.Fit(ctx, offers)
 		if err != nil {
 			return err
 		}
@@ -222,27 +228,26 @@ func (c *Client) Room() bool {
 	return c.full(size, d, false) == mqtt.DropNone
 }
 
-// Fit implements Recipient. Room alone decides.
-func (c *Client) Fit(_ context.Context, sizes []int) (int, error) { return len(sizes), nil }
-
-// Fit is Recipient.Fit for a caller on another node, which cannot ask for Room. It returns ErrMigrating if the session is not here.
-func (v Migrations) Fit(key mqtt.SessionKey, sizes []int) (fit int, err error) {
-	err = ErrMigrating
-	v.r.with(key, func(c *Client) {
-		if c.arriving() {
-			return
+// Fit implements Recipient. It returns ErrMigrating if the session has not arrived yet.
+func (c *Client) Fit(_ context.Context, offers []Offer) (int, error) {
+	c.Lock()
+	defer c.Unlock()
+	switch {
+	case c.dead:
+		return 0, nil
+	case c.arriving():
+		return 0, ErrMigrating
+	}
+	n, bytes := c.st.Queued()
+	added := 0
+	for i, x := range offers {
+		fits := c.queueLimits().Fits(n+i, bytes+added, x.Size)
+		added += x.Size
+		if !fits || c.forbids(x.Topic) || c.full(added, mqtt.Delivery{QoS: mqtt.AtLeastOnce}, false) != mqtt.DropNone {
+			return i, nil
 		}
-		err = nil
-		n, bytes := c.st.Queued()
-		d, added := mqtt.Delivery{QoS: mqtt.AtLeastOnce}, 0
-		for ; fit < len(sizes) && c.queueLimits().Fits(n+fit, bytes+added, sizes[fit]); fit++ {
-			added += sizes[fit]
-			if c.full(added, d, false) != mqtt.DropNone {
-				break
-			}
-		}
-	})
-	return fit, err
+	}
+	return len(offers), nil
 }
 
 // evict ends the current connection. The caller handles the will. Called with the lock held.

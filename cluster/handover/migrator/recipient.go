@@ -39,11 +39,11 @@ func (r recipient) Room() bool {
 	return r.migrator.members.Peer(r.p.ID) == r.p && r.p.HasRoom(format.ParseSession(r.name).Mountpoint)
 }
 
-// fitRequest is the request of call.Fit, and fitAnswer its answer. See registry.Migrations.Fit.
+// fitRequest is the request of call.Fit, and fitAnswer its answer. See registry.Recipient.
 type (
 	fitRequest struct {
-		Client string `cbor:"1,keyasint,omitempty"`
-		Sizes  []int  `cbor:"2,keyasint,omitempty"`
+		Client string           `cbor:"1,keyasint,omitempty"`
+		Offers []registry.Offer `cbor:"2,keyasint,omitempty"`
 	}
 	fitAnswer struct {
 		Count int `cbor:"1,keyasint,omitempty"`
@@ -51,28 +51,32 @@ type (
 )
 
 // Fit implements registry.Recipient. It asks the other node once that has the earlier messages.
-func (r recipient) Fit(ctx context.Context, sizes []int) (int, error) {
+func (r recipient) Fit(ctx context.Context, offers []registry.Offer) (int, error) {
 	m := r.migrator
 	ctx, cancel := context.WithTimeout(ctx, m.node.Config.TakeoverTimeout)
 	defer cancel()
 	var a fitAnswer
 	err := r.p.AwaitIn(ctx, format.ParseSession(r.name).Mountpoint)
 	if err == nil {
-		err = m.calls.Call(ctx, r.p.ID, call.Fit, wire.Marshal(fitRequest{r.name, sizes}), func(part []byte) error { return wire.Unmarshal(part, &a) })
+		err = m.calls.Call(ctx, r.p.ID, call.Fit, wire.Marshal(fitRequest{r.name, offers}), func(part []byte) error { return wire.Unmarshal(part, &a) })
 	}
 	if err != nil {
 		return 0, fmt.Errorf("cannot ask %s whether the target has room; the remaining messages were not moved: %w", r.p.Node(), err)
 	}
-	return min(max(a.Count, 0), len(sizes)), nil
+	return min(max(a.Count, 0), len(offers)), nil
 }
 
 // serveFit handles call.Fit.
-func (m *Migrator) serveFit(_ context.Context, _ membership.Node, request []byte, w io.Writer) error {
+func (m *Migrator) serveFit(ctx context.Context, _ membership.Node, request []byte, w io.Writer) error {
 	var q fitRequest
 	if err := wire.Unmarshal(request, &q); err != nil {
 		return err
 	}
-	count, err := m.node.Registry.Migrations().Fit(format.ParseSession(q.Client), q.Sizes)
+	c := m.node.Registry.Get(format.ParseSession(q.Client))
+	if c == nil {
+		return registry.ErrMigrating
+	}
+	count, err := c.Fit(ctx, q.Offers)
 	if err == nil {
 		_, err = w.Write(wire.Marshal(fitAnswer{count}))
 	}
