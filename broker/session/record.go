@@ -18,11 +18,26 @@ func (s *State) Record() *store.Session {
 
 // User returns the part of the record that RestoreUser reads.
 func (s *State) User() store.User {
-	u := store.User{Principal: s.Principal, Owned: s.Owned, Grants: s.Grants.Encode(), Ended: s.ended.encode(), Limits: uint32(s.Limits)}
+	u := store.User{Principal: s.Principal, Owned: s.Owned, Grants: s.Grants.Encode(), Ended: s.ended.encode(), Limits: uint32(s.Limits())}
 	if s.window != nil {
 		u.SentBelow = s.window.sentBelow
 	}
 	return u
+}
+
+// Limits returns the offline limits that a plugin has chosen for the last client.
+func (s *State) Limits() queue.Override {
+	if s.window == nil {
+		return 0
+	}
+	return s.window.limits
+}
+
+// SetLimits sets Limits.
+func (s *State) SetLimits(o queue.Override) {
+	if o != s.Limits() {
+		ensure(&s.window).limits = o
+	}
 }
 
 // NameOnly reports whether the session is stored as earlier versions know it: with a user name for its principal, and without
@@ -33,7 +48,7 @@ func (s *State) NameOnly() bool { return s.Principal.Identity().Source == mqtt.S
 func (s *State) RestoreUser(r *store.Session) {
 	u := store.ParseUser(r.Key.Mountpoint, r.Username)
 	s.Principal, s.Owned, s.Grants, s.ended = u.Principal, u.Owned, acl.DecodeGrants(u.Grants), decodeEnded(u.Ended)
-	s.Limits = queue.Override(u.Limits)
+	s.SetLimits(queue.Override(u.Limits))
 	if u.SentBelow > 0 {
 		ensure(&s.window).sentBelow = u.SentBelow
 		s.number = max(s.number, u.SentBelow-1) // even if these messages are completed

@@ -46,8 +46,7 @@ type State struct {
 	// Since is when the session began, and Started when its current or last connection did. Both are
 	// Unix times in seconds, which fit until 2106.
 	Since, Started uint32
-	Limits         queue.Override // of the last client
-	arrival        arrival        // of the newest messages, see NoteArrival
+	arrival        arrival // of the newest messages, see NoteArrival
 
 	subscriptions subscriptions
 }

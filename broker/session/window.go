@@ -71,7 +71,8 @@ type window struct {
 
 	groupQueue *mqtt.SessionKey // see State.GroupQueue
 
-	traced   bool // a traced message was sent; otherwise an acknowledgement need not fetch its message from memory
+	traced   bool           // a traced message was sent; otherwise an acknowledgement need not fetch its message from memory
+	limits   queue.Override // see State.Limits; it is here because few sessions have one
 	timer    ackTimer
 	arrivals *[]arrival // those before State.arrival, the oldest first; nil = none
 }

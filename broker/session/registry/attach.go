@@ -222,7 +222,8 @@ func (r *Registry) Attach(now time.Time, n Connection, b *store.Batch) (c *Clien
 		c.st.ResetGrants(b)
 	}
 	c.st.Principal, c.st.Owned, c.st.Started = n.Info.Principal, n.Owns, uint32(now.Unix())
-	c.st.Grants, c.st.Limits = n.Info.Grants(), n.Override
+	c.st.Grants = n.Info.Grants()
+	c.st.SetLimits(n.Override)
 	r.releaseRoom(&n)
 	c.Account()
 	c.confine()

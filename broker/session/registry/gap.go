@@ -52,7 +52,7 @@ func (v Migrations) OpenGap(key mqtt.SessionKey, limits queue.Limits, gap func(l
 		if g := gap(c.st.Number()); g != nil {
 			c.setGap(g, 0, 0)
 			if c.conn == nil {
-				c.offline = unique.Make(c.st.Limits.Apply(limits))
+				c.offline = unique.Make(c.st.Limits().Apply(limits))
 				c.keepBacklog()
 			}
 			if !c.st.Recorded() { // it was resumed without expiry, and messages behind a gap are only in the store

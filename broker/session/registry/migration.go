@@ -313,7 +313,7 @@ func (v Migrations) BeginArrival(now time.Time, rec *store.Session, last uint64,
 	c.begin(now, last+1<<32)
 	c.st.RestoreUser(rec)
 	c.setPayer(ledger.Payer(c.key.Mountpoint, c.st.Principal))
-	c.st.Expiry, c.offline = rec.Expiry, unique.Make(c.st.Limits.Apply(limits))
+	c.st.Expiry, c.offline = rec.Expiry, unique.Make(c.st.Limits().Apply(limits))
 	c.ensurePending().transit, c.pending.arriving = x, &arriving{}
 	b.AddSession(rec)
 	b.Sync = true

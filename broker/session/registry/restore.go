@@ -146,7 +146,7 @@ func (c *Client) restore(now time.Time, rec *store.Session, kept StoredQueue, li
 	c.st.Restore(rec, kept.Entries, kept.Inbound, kept.More, kept.MoreBytes, kept.sentBelow)
 	c.setPayer(ledger.Payer(c.key.Mountpoint, c.st.Principal))
 	c.st.Continue(kept.Last, rec.Offline.IsZero())
-	c.offline = unique.Make(c.st.Limits.Apply(limits))
+	c.offline = unique.Make(c.st.Limits().Apply(limits))
 	c.keepBacklog()
 	since := rec.Offline
 	if since.IsZero() {
