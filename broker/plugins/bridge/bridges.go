@@ -114,9 +114,11 @@ func (s *Bridges) Configure(cfg *Config) error {
 	}
 	for _, b := range old {
 		s.host.RemoveService(b.service())
+	}
+	s.list.Store(&list) // before they connect, because OnRegister uses it, and before forget looks for them
+	for _, b := range old {
 		s.host.Go(func() { s.forget(b) })
 	}
-	s.list.Store(&list) // before they connect, because OnRegister uses it
 	var errs []error
 	for _, b := range changed {
 		s.host.Reserve(mqtt.SessionKey{Mountpoint: b.spec.mountpoint(), ClientID: clientPrefix + b.spec.Name})
