@@ -183,13 +183,13 @@ func (h *Host) ForgetRefusals(mountpoints ...string) {
 // Reauthorize calls auth_on_subscribe for each subscription of a client, and removes those that are refused. It
 // returns immediately.
 func (h *Host) Reauthorize(username string, key mqtt.SessionKey) {
-	h.broker.core.Reauthorize(username, key)
+	h.broker.core.Failovers.Owner(key).Reauthorize(username, key)
 }
 
-// Disconnect closes the connection of a client of this node, and with cleanup also deletes its session. It reports
+// Disconnect closes the connection of a client of this machine, and with cleanup also deletes its session. It reports
 // whether it has done so. A session on its way to or from another node is not found.
 func (h *Host) Disconnect(key mqtt.SessionKey, cleanup bool) bool {
-	return h.broker.core.Registry.Disconnect(time.Now(), key, mqtt.AdministrativeAction, cleanup)
+	return h.broker.core.Failovers.Owner(key).Registry.Disconnect(time.Now(), key, mqtt.AdministrativeAction, cleanup)
 }
 
 // Subscriptions returns the subscriptions of a client of this node, and whether it exists.

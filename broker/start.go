@@ -123,6 +123,7 @@ func (b *Broker) caughtUp() {
 		b.records.ImportKeys(b.ctx, b.keys)
 	}
 	b.records.StartMirrors()
+	b.plugins.rebuild() // also waits for one that is running
 	b.core.Server.Admission.Open()
 }
 

@@ -77,7 +77,7 @@ func New(b *core.Broker, p Parts) (c *Cluster, err error) {
 	p.Dropped = func(m *mqtt.Message, r mqtt.DropReason) { b.Registry.OnDrop(mqtt.SessionKey{}, m, r) }
 	p.WaitingWill, p.ExpectWill, p.Pace = b.Server.WaitingWill, b.Server.ExpectWill, b.Server.Pace
 	p.InTenantTurn, p.MemoryPool = b.Server.InTenantTurn, b.Node.MemoryPool
-	p.Spans, p.Admission = b.Server.Spans, b.Server.Admission
+	p.Spans, p.Admission, p.AwaitsRecords = b.Server.Spans, b.Server.Admission, b.Server.AwaitsRecords
 	if p.Replication.Failover > 0 {
 		b.Ledger.ExpectFailovers()
 	}

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
@@ -354,4 +356,33 @@ func TestCluster_RetainedSince(t *testing.T) {
 // isRecord reports whether a change is one of the broker's own records.
 func isRecord(op store.Op) bool {
 	return op.Kind == store.PutRetained && op.Message.Mountpoint == store.InternalMountpoint
+}
+
+// TestCluster_RetainDeleteAcrossACutLink: a deletion by filter does not report success while a node may have further messages.
+func TestCluster_RetainDeleteAcrossACutLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Open(t, 3, clustertest.Options{})
+		scenario.Converge(x)
+		n, commands := x.Node(1), admin.NewRegistry()
+		if err := commands.Add(n.Broker.Commands()...); err != nil {
+			t.Fatal(err)
+		}
+		commands.Join(n.Name, n.Cluster.Nodes())
+		deleteAll := func() error {
+			call, _ := commands.Parse([]string{"retain", "delete", "topic=#", "--yes"})
+			_, err := commands.Execute(t.Context(), call)
+			return err
+		}
+		scenario.CutLink(x, 1, 2)
+		x.Node(2).Inject(&mqtt.Message{Topic: "a", Payload: []byte("x"), Retain: true})
+		if err := deleteAll(); err == nil || !strings.Contains(err.Error(), x.Node(2).Name+" did not answer") {
+			t.Errorf("got %v", err)
+		}
+		x.Heal()
+		scenario.Converge(x)
+		err := deleteAll()
+		if scenario.Sleep(time.Second); err != nil || x.Node(2).Router.Retained().Get("", "a") != nil {
+			t.Errorf("the message stays: %v", err)
+		}
+	})
 }

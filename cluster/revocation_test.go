@@ -569,6 +569,27 @@ func TestRevocation_NodeCutOff(t *testing.T) {
 	}
 }
 
+// TestRevocation_NodeWithoutRecords: a node that has lost its shared records, and cannot fetch them, takes no user for deleted.
+func TestRevocation_NodeWithoutRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRevocationRig(t, revocationKind{grant: byRole, set: []string{"acl.acl_file=" + os.DevNull}}, 3)
+		scenario.Sleep(scenario.FailoverAfter)
+		watcher := r.staff("watcher", "secret/deferred/+")
+		r.deferTwo()
+		scenario.Quiesce()
+		r.first.Kill()
+		r.first.Files.Format()
+		scenario.Isolate(r.nodes, 1)
+		r.first.Start()
+		scenario.Sleep(deferredAfter + time.Minute)
+		r.nodes.Heal()
+		scenario.Sleep(time.Minute)
+		if readAll([]*inbox{watcher}, true); len(watcher.topics) != 2 {
+			t.Errorf("%v were published", watcher.topics)
+		}
+	})
+}
+
 // TestRevocation_DueOnAbsentNode: a will and a delayed message become due while their node is away, and has missed a revocation. It is slow to
 // store that when it returns. A node that is cut off and needs no lease decides by what it knows.
 func TestRevocation_DueOnAbsentNode(t *testing.T) {

@@ -11,7 +11,9 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin/progress"
 	"github.com/lunemq/lunemq/broker/shared"
+	"github.com/lunemq/lunemq/broker/spool"
 	"github.com/lunemq/lunemq/broker/store/datadir"
+	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/cluster"
 	"github.com/lunemq/lunemq/cluster/membership/etcd"
 	"github.com/lunemq/lunemq/conf"
@@ -49,10 +51,28 @@ func renewMember(data string) error {
 	}
 	defer unlock()
 	dir := filepath.Join(data, datadir.Cluster)
+	if _, err := os.Stat(dir); err == nil {
+		if err := renewPartitions(data); err != nil {
+			return err
+		}
+	}
 	if err := etcd.Renew(dir); err != nil {
 		return err
 	}
 	return copyOwner(data, dir, dir)
+}
+
+// renewPartitions has the store begin new partitions of streams. It may be a snapshot from before the node wrote more.
+func renewPartitions(data string) error {
+	dir := filepath.Join(data, datadir.Store)
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	st, err := pebblestore.Open(dir, pebblestore.Options{Sync: true, CacheBytes: 8 << 20, NoCompactions: true})
+	if err != nil {
+		return err
+	}
+	return errors.Join(spool.RenewPartitions(st), st.Close(), copyOwner(data, dir, dir))
 }
 
 // loadRestored returns the configuration that applies after a restore, which replaces the saved settings in the data directory.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin/remote"
+	"github.com/lunemq/lunemq/broker/retry"
 	"github.com/lunemq/lunemq/cluster/membership/etcd"
 	"github.com/lunemq/lunemq/cluster/node"
 	"github.com/lunemq/lunemq/cmd/internal/kubernetes"
@@ -57,7 +58,9 @@ func prestop(ctx context.Context, p process, o options) int {
 	}
 	switch {
 	case why == kubernetes.Removed:
-		return admin("cluster", "leave", "node="+cfg.NodeName.String(), "--kill_sessions", fmt.Sprint("--timeout=", o.timeout))
+		return insist(ctx, time.Duration(o.timeout)*time.Second, func(left time.Duration) int {
+			return admin("cluster", "leave", "node="+cfg.NodeName.String(), "--kill_sessions", fmt.Sprintf("--timeout=%.0f", left.Seconds()))
+		})
 	case why == kubernetes.Restarted && conf.Section[node.Config](res).Replication.Replicas != 1:
 		if admin("cluster", "show") != 0 { // --wait would wait for a node that has not started
 			return 1
@@ -65,4 +68,17 @@ func prestop(ctx context.Context, p process, o options) int {
 		return admin("cluster", "show", fmt.Sprint("--wait=", min(o.timeout, maxReplicaWait)))
 	}
 	return 0
+}
+
+// leavePause is the time between two attempts to leave. A node cannot leave just after another one, or while it starts.
+const leavePause = 5 * time.Second
+
+// insist repeats a command until its status is 0 or the limit is reached, and returns the last status. run gets the time that is left.
+func insist(ctx context.Context, limit time.Duration, run func(left time.Duration) int) int {
+	for end := time.Now().Add(limit); ; {
+		status := run(time.Until(end))
+		if status == 0 || time.Until(end) < 2*leavePause || !retry.Sleep(ctx, leavePause) {
+			return status
+		}
+	}
 }

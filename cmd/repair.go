@@ -157,10 +157,10 @@ func (r repair) salvage(ctx context.Context, dir string, replicated bool) error 
 	clusterDir := filepath.Join(r.data, datadir.Cluster)
 	_, err = os.Stat(clusterDir)
 	newMember := replicated || err == nil && report.Inexact
-	if newMember || report.Inexact {
+	if newMember {
 		_, err := datadir.VerifyStore(ctx, report.Dir, func(d *pebblestore.Store) error {
-			err := datadir.ForgetInbound(d)
-			if err == nil && newMember {
+			err := datadir.ForgetInbound(d) // even an intact replica may be behind
+			if err == nil {
 				_, err = cluster.PrepareRepaired(d)
 			}
 			return err

@@ -85,6 +85,34 @@ func asides(data string) (names []string) {
 	return names
 }
 
+// checkNoInbound checks that the store has forgotten the QoS 2 packet identifier from writeStore.
+func checkNoInbound(t *testing.T, data string) {
+	t.Helper()
+	if _, err := datadir.VerifyStore(t.Context(), filepath.Join(data, datadir.Store), func(d *pebblestore.Store) error {
+		ids, err := d.Queue(mqtt.SessionKey{ClientID: "device"}, 0, func(store.Entry) bool { return false })
+		if len(ids) > 0 {
+			t.Errorf("the client may have released the packet identifiers %v", ids)
+		}
+		return err
+	}); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestStoreRepair_IntactReplica: a replica that becomes the store of a new member may be behind its group.
+func TestStoreRepair_IntactReplica(t *testing.T) {
+	data := t.TempDir()
+	other := filepath.Join(data, datadir.Replicas, "00000000000000ab")
+	writeStore(t, filepath.Join(data, datadir.Store))
+	writeStore(t, other)
+	flipBit(t, other)
+	if err := os.Mkdir(filepath.Join(data, datadir.Cluster), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	repairs(t, data, "--salvage", 0, "as a new member")
+	checkNoInbound(t, data)
+}
+
 func TestStoreRepair(t *testing.T) {
 	data := t.TempDir()
 	repairs(t, data, "", 1, "there is no store")
@@ -109,15 +137,7 @@ func TestStoreRepair(t *testing.T) {
 		t.Errorf("set aside: %v", got)
 	}
 	repairs(t, data, "", 0, "No damage found")
-	if _, err := datadir.VerifyStore(t.Context(), filepath.Join(data, datadir.Store), func(d *pebblestore.Store) error {
-		ids, err := d.Queue(mqtt.SessionKey{ClientID: "device"}, 0, func(store.Entry) bool { return false })
-		if len(ids) > 0 {
-			t.Errorf("the client may have released the packet identifiers %v", ids)
-		}
-		return err
-	}); err != nil {
-		t.Error(err)
-	}
+	checkNoInbound(t, data)
 	r := e2etest.Serve(t, e2etest.Quickstart, append(e2etest.AnyPort, "acl.acl_file="+e2etest.Path("conf/quickstart.acl"), "data_dir="+data)...)
 	r.Says("session show --client_id", "device")
 	r.Says("store repair", "lunemq store repair does this")

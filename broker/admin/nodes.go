@@ -294,6 +294,20 @@ func (c *Call) On(ctx context.Context, nodes []string, words ...string) ([]Reply
 	return c.registry.fanOut(ctx, other, nodes), nil
 }
 
+// Unreachable returns the other nodes that do not answer a command.
+func (c *Call) Unreachable(ctx context.Context) (nodes []string) {
+	if c.Standalone() {
+		return nil
+	}
+	replies, _ := c.On(ctx, c.Others(), "node", "show") // every broker has it
+	for _, r := range replies {
+		if r.NoAnswer {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return nodes
+}
+
 // fanOut runs a call on several nodes concurrently.
 func (r *Registry) fanOut(ctx context.Context, c *Call, nodes []string) []Reply {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)

@@ -23,6 +23,9 @@ func NewAdmission(blank func() bool) *Admission {
 	return &Admission{c, sync.OnceFunc(func() { close(c) }), blank}
 }
 
+// Blank reports whether the node has none of its cluster's shared records. It cannot tell then what was deleted or revoked.
+func (a *Admission) Blank() bool { return a != nil && a.blank() }
+
 // Open lets all logins proceed.
 func (a *Admission) Open() {
 	if a != nil {
@@ -58,7 +61,7 @@ func (a *Admission) Wait(ctx context.Context) error {
 
 // knowsTenant reports whether the node can tell if a client belongs to a tenant. The Admission may have been opened without any records.
 func (s *Server) knowsTenant(d *Listener, c *hook.Client) bool {
-	return c.Key.Mountpoint == "" || d.InProcess || s.Admission == nil || !s.Admission.blank()
+	return c.Key.Mountpoint == "" || d.InProcess || !s.Admission.Blank()
 }
 
 var tenantsUnknown = hook.Verdict{Decision: hook.Deny, Outage: hook.ClusterOutage, Reason: "this node has not received the cluster's shared " +

@@ -213,7 +213,9 @@ func (s *Server) mayReadFeed(ctx context.Context, chain *hook.Chain, q *hook.Sub
 	case err != nil && q.Again && !isForbidden(err):
 		return hook.Accept
 	case err != nil:
-		return feedRefusal(err)
+		v := feedRefusal(err)
+		v.NoFeed = !isForbidden(err)
+		return v
 	}
 	return s.permitsFilters(ctx, chain, q, filters, sub)
 }

@@ -50,6 +50,8 @@ type Refusal struct {
 	Text string
 	// RetryAfter is the time until max_message_rate permits the next message, for TooFast.
 	RetryAfter time.Duration
+	// Fanout is set if the cause is Unavailable because the topic has too many receivers. Waiting rarely helps then.
+	Fanout bool
 }
 
 // Error implements error.
@@ -488,7 +490,7 @@ func unstored(err error) *Refusal {
 	case queueFull(err):
 		return &Refusal{Cause: Unavailable, Text: queueFullText}
 	case r == nil:
-		return &Refusal{Cause: Unavailable, Text: err.Error()}
+		return &Refusal{Cause: Unavailable, Text: err.Error(), Fanout: errors.Is(err, errFanout)}
 	case r.Code == mqtt.TopicNameInvalid:
 		return &Refusal{Cause: Invalid, Text: r.Reason}
 	default:
@@ -647,6 +649,9 @@ const busyPause = 2 * time.Millisecond
 // It keeps m.Owner if that is set.
 func (t *Trusted) PublishConfirmed(ctx context.Context, m *mqtt.Message, done func(error)) error {
 	s := t.endpoint.srv
+	if err := s.Admission.Wait(ctx); err != nil { // the shared settings may add a sink
+		return err
+	}
 	for s.Store.Busy() {
 		select {
 		case <-time.After(busyPause):

@@ -236,6 +236,12 @@ func (s *Server) Lapsed(c *hook.Client, owner mqtt.Principal, sent string, sub m
 	return !sub.ByHook || s.Chain().GrantsByHook() // the client's listener leaves the hooks out
 }
 
+// Denied reports whether an ACL refuses a subscription, as opposed to not permitting it. See Lapsed for the lock.
+func (s *Server) Denied(c *hook.Client, sent string, sub mqtt.Subscription) bool {
+	asked := AsRequested(sent, sub)
+	return s.askRules(c, asked, asked.Filter != sent) == hook.Deny
+}
+
 // HasACL reports whether a plugin with hook.Plugin.Rules is enabled. While none is, nothing counts as revoked by an ACL.
 func (s *Server) HasACL() bool {
 	return slices.ContainsFunc(s.Chain().Plugins(), func(p hook.Plugin) bool { return p.Rules })

@@ -51,6 +51,12 @@ func (s *Server) Revocation(m *mqtt.Message) (drop func()) {
 	return s.revocation(m, m.Permit)
 }
 
+// AwaitsRecords reports whether Redeem would drop a message although this node lacks the shared records that may permit it.
+// The caller should keep the message. It does not block.
+func (s *Server) AwaitsRecords(m *mqtt.Message) bool {
+	return s.Admission.Blank() && s.Revocation(m) != nil
+}
+
 func (s *Server) revocation(m *mqtt.Message, p *mqtt.Permit) (drop func()) {
 	c, v := s.checkPermit(m, p)
 	if v.Decision == hook.OK {

@@ -95,7 +95,7 @@ func (in *reader) removeRewritten(cl *registry.Client, asked []hook.Topic, byPlu
 	}
 	refused := map[string]bool{}
 	for i, why := range byPlugin {
-		if i < len(asked) && why != nil && why.Outage == 0 {
+		if i < len(asked) && why != nil && in.conn.srv.IsFinal(why) {
 			refused[asked[i].Filter] = true
 		}
 	}

@@ -42,9 +42,19 @@ type Settings struct {
 	AutoSubscribe     []AutoSubscription
 }
 
+// Process is what the servers of one process share: that of its own node, and those of nodes that have failed over to it. The zero
+// value is ready.
+type Process struct {
+	Journal trace.Journal
+
+	reservedIDs sync.Map // of struct{}, by mqtt.SessionKey: see Server.Reserve
+	openTopics  sync.Map // of map[string][]string, by owner: see Server.OpenTopics
+}
+
 // Server is what all connections share. Its fields are set before the first
 // connection and not changed.
 type Server struct {
+	*Process
 	Router      *router.Router
 	Registry    *registry.Registry
 	Store       store.Committer
@@ -64,10 +74,9 @@ type Server struct {
 	// other nodes cannot be reached; nil = there are none.
 	Permits func(packet.Type) error
 	// Lease must be held to acknowledge a message; nil = there are no other nodes.
-	Lease   Lease
-	Trace   trace.Hub // the active traces
-	Spans   *span.Hub // of the machine; may be nil
-	Journal trace.Journal
+	Lease Lease
+	Trace trace.Hub // the active traces
+	Spans *span.Hub // of the machine; may be nil
 	// Chain returns the active global chain, for wills and observers.
 	Chain func() *hook.Chain
 	// Reauthorize asks the plugins about the subscriptions of a client's session, or only about those that have Lapsed, and
@@ -86,8 +95,6 @@ type Server struct {
 	// over WebSocket.
 	Connected, ConnectedWS atomic.Int64
 
-	reservedIDs      sync.Map       // of struct{}, by mqtt.SessionKey: see Reserve
-	openTopics       sync.Map       // of map[string][]string, by owner: see OpenTopics
 	watchesSockets   atomic.Bool    // a call of shedSockets is pending
 	fullOutput       map[string]int // see shedFullest; owned by that call
 	fullInput        map[string]int // likewise

@@ -88,7 +88,6 @@ func (in *reader) checkFilters(now time.Time, on executor, slot session.Slot, p 
 
 // authorizeSubscribe asks the plugins and makes the subscriptions that they permit.
 func (in *reader) authorizeSubscribe(now time.Time, on executor, slot session.Slot, q *hook.Subscribe) {
-	codes := make([]mqtt.ReasonCode, len(q.Topics))
 	feedFilters := in.conn.resolveFeeds(q)
 	epoch := in.conn.srv.epochs.current.Load()
 	var v hook.Verdict
@@ -122,17 +121,41 @@ func (in *reader) authorizeSubscribe(now time.Time, on executor, slot session.Sl
 		}
 		byPlugin, reason = nil, ""
 	}
-	var feeds openedFeeds
-	if feedFilters != nil { // a filter that a plugin has rewritten to a feed is otherwise opened later
-		feeds = in.conn.openFeeds(q, feedFilters)
-		reason = cmp.Or(reason, feeds.reason)
+	d := decidedSubscribe{q, asked, byPlugin, epoch, slot, user, reason}
+	switch {
+	case !in.conn.srv.hasFeed(q.Topics):
+		in.completeSubscribe(now, on, d, openedFeeds{})
+	case on == worker:
+		in.completeSubscribe(now, on, d, in.conn.openFeeds(q, feedFilters))
+	default: // a plugin has rewritten a filter to a feed, whose position must be fixed before SUBACK
+		in.completeOnWorker(now, d)
 	}
+}
+
+// decidedSubscribe is a SUBSCRIBE on which the plugins have decided. See addSubscriptions and reply for the fields.
+type decidedSubscribe struct {
+	request  *hook.Subscribe
+	asked    []hook.Topic
+	byPlugin []*hook.Verdict
+	epoch    uint32
+	slot     session.Slot
+	user     []mqtt.UserProperty
+	reason   string
+}
+
+func (in *reader) completeOnWorker(began time.Time, d decidedSubscribe) {
+	in.runOnWorker(func(time.Time) { in.completeSubscribe(began, worker, d, in.conn.openFeeds(d.request, nil)) })
+}
+
+// completeSubscribe makes the subscriptions, and adds the reply.
+func (in *reader) completeSubscribe(now time.Time, on executor, d decidedSubscribe, feeds openedFeeds) {
+	q, codes := d.request, make([]mqtt.ReasonCode, len(d.asked))
 	var set changeSet
 	var granted []hook.Topic
-	in.conn.inCommitTurn(on, func() { set, granted = in.addSubscriptions(now, asked, q.Topics, codes, byPlugin, feeds, epoch) })
+	in.conn.inCommitTurn(on, func() { set, granted = in.addSubscriptions(now, d.asked, q.Topics, codes, d.byPlugin, feeds, d.epoch) })
 	feeds.closeUnused()
-	in.replies = append(in.replies, reply{slot: slot, kind: session.WantSubscribe, subs: codes, user: user,
-		reason: reason, jobs: set.jobs, feedings: set.feedings, made: set.made, stored: len(set.made) > 0})
+	in.replies = append(in.replies, reply{slot: d.slot, kind: session.WantSubscribe, subs: codes, user: d.user,
+		reason: cmp.Or(d.reason, feeds.reason), jobs: set.jobs, feedings: set.feedings, made: set.made, stored: len(set.made) > 0})
 	in.finishRemoval(now, &set)
 	if len(granted) > 0 {
 		in.announce(set.made)
@@ -263,7 +286,7 @@ func (in *reader) addSubscriptions(began time.Time, asked, topics []hook.Topic, 
 			}
 			noRoom = cmp.Or(noRoom, feeds.errs[t.Filter])
 			in.recordDeniedFilter(t, why, noRoom)
-			if why != nil && why.Outage == 0 {
+			if why != nil && in.conn.srv.IsFinal(why) {
 				if old, _ := cl.Session().Subscription(t.Filter); AsRequested(t.Filter, old).Filter == t.Filter {
 					in.removeSubscription(cl, t.Filter, true, &set)
 				}
@@ -292,6 +315,11 @@ func (in *reader) addSubscriptions(began time.Time, asked, topics []hook.Topic, 
 	}
 	in.endRemovals(cl, &set)
 	return set, granted
+}
+
+// IsFinal reports whether a refusal also ends an existing subscription or will. Otherwise its cause may be temporary.
+func (s *Server) IsFinal(refusal *hook.Verdict) bool {
+	return refusal.Outage == 0 && !refusal.NoFeed && !s.Admission.Blank()
 }
 
 // addSubscription makes one subscription. Called with the lock held.

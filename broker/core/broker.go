@@ -63,9 +63,6 @@ type Parts struct {
 	AlarmNames []alarm.Name
 	// ParseListeners parses lines of the configuration, for the command listener start.
 	ParseListeners func(lines ...string) (*listener.Config, error)
-
-	tenants    *tenancy.Accounts // of the host; nil = new ones
-	failedOver bool
 }
 
 // Broker is a running broker. Safe for concurrent use.
@@ -194,28 +191,30 @@ func New(cfg *Config, p Parts) (*Broker, error) {
 // clusterBytes is about the memory that a node of a cluster needs for etcd, replicas and the buffers of its links.
 const clusterBytes = 96 << 20
 
-// compose returns a broker with its store, registry, routing table and server. chain returns the hooks, nil = those of
-// the broker itself.
-func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Chain) (*Broker, error) {
-	w := new(pendingCommits)
-	p.tenants = cmp.Or(p.tenants, new(tenancy.Accounts))
-	p.Store = diskGuard{commitMeter{storeTimer{p.Store, metrics, p.Alarms, w}, p.tenants}, p.Pressure, metrics}
+// compose returns a broker with its store, registry, routing table and server. host is nil, except for a node that has failed over.
+// All that such a node shares with its host is taken here, and what it copies in Failovers.follow.
+func compose(cfg *Config, p Parts, metrics *metric.Broker, host *Broker) (*Broker, error) {
+	w, tenants, failedOver := new(pendingCommits), new(tenancy.Accounts), host != nil
+	if failedOver {
+		tenants = host.Tenants
+	}
+	p.Store = diskGuard{commitMeter{storeTimer{p.Store, metrics, p.Alarms, w}, tenants}, p.Pressure, metrics}
 	b := &Broker{Version: p.Version, Log: p.Log, Store: p.Store, Engine: p.Engine, Keys: p.Keys, Pressure: p.Pressure,
 		Alarms: p.Alarms, shared: p.Shared, alarmNames: p.AlarmNames, Metrics: metrics, pendingCommits: w, started: time.Now(),
 		serving: make(chan struct{}), stopping: make(chan struct{})}
 	b.config.Store(cfg)
 	b.Failovers.host = b
-	b.Tenants = p.tenants
+	b.Tenants, host = tenants, cmp.Or(host, b)
 	b.Ledger = &ledger.Ledger{IsTenant: func(mountpoint string) bool { return b.Tenants.Of(mountpoint) != nil },
 		DiskRoom:    func(mountpoint string) int64 { return p.Pressure.DiskRoom(b.diskClass(mountpoint)) },
 		ShortDisk:   func(mountpoint string) (free, minFree int64) { return p.Pressure.ShortDiskFor(b.diskClass(mountpoint)) },
 		Replaceable: p.Pressure.Replaceable}
-	if !p.failedOver {
+	if !failedOver {
 		b.Tenants.AbsentNodes, b.Tenants.DiskRest, b.Tenants.ProcessorTime = b.Ledger.AbsentNodes, p.Pressure.DiskRest, p.Pressure.ProcessorTime
 		b.Tenants.DefaultReceivers = p.Pressure.TenantReceivers
 		p.Pressure.SetQuotas(b.quotas)
 	}
-	clustered := func() bool { return p.failedOver || p.Shared != nil && p.Shared.Clustered() }
+	clustered := func() bool { return failedOver || p.Shared != nil && p.Shared.Clustered() }
 	b.Ledger.MaxMemory = func(mountpoint string) int64 { return b.Tenants.Of(mountpoint).Limits().Memory }
 	b.Ledger.TotalMaxMemory = b.Tenants.TotalMaxMemory
 	b.Ledger.Hosted = b.Failovers.tenantMemory
@@ -230,9 +229,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 		b.Ledger.LimitReplicated()
 		p.Pressure.SetClustered()
 	}
-	if chain == nil {
-		chain = b.chain.Load
-	}
+	chain := host.chain.Load
 	b.Router = router.New(b.Metrics, cfg.Sessions.Overlapping == "each", p.Pressure.MaxRetained)
 	b.Router.Retained().ChargeTo(b.Ledger, ledger.Budget{Free: p.Pressure.RoomForRetained,
 		Exempt:      func(mountpoint string, n int64) bool { return b.Server.Protects(mountpoint, n) },
@@ -240,7 +237,12 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 	b.drops = &dropLog{log: p.Log.With("area", "clients"), peer: b.peerOf}
 	b.Server = &conn.Server{Router: b.Router, Store: p.Store, StoreReader: p.Store, Metrics: b.Metrics, Log: p.Log.With("area", "clients"),
 		Settings: &b.settings, Chain: chain, Pressure: p.Pressure, Tenants: b.Tenants, Reauthorize: b.reauthorizeClient,
-		Spans: new(span.Hub), GrantsChanged: b.grantsChanged, Listeners: func() []*hook.ListenerInfo { return b.Listeners.infos() }}
+		GrantsChanged: b.grantsChanged, Listeners: func() []*hook.ListenerInfo { return host.Listeners.infos() }}
+	if s := b.Server; failedOver {
+		s.Process, s.Spans, s.Admission = host.Server.Process, host.Server.Spans, host.Server.Admission
+	} else {
+		s.Process, s.Spans = new(conn.Process), new(span.Hub)
+	}
 	b.Router.AdmitDerived, b.Router.MaxReceivers = b.Server.AdmitDerived, b.Tenants.MaxReceivers
 	b.Router.Account = b.Tenants.Of
 	b.Registry = registry.New(registry.Deps{
@@ -249,7 +251,7 @@ func compose(cfg *Config, p Parts, metrics *metric.Broker, chain func() *hook.Ch
 			b.Router.Unsubscribe(c.Key().Mountpoint, sub, c)
 		},
 		Publish: b.Server.PublishWill, SuppressWills: func() bool { return b.settings.Load().Session.SuppressTakeover },
-		MightReceive:   b.mightReceive,
+		MightReceive:   host.mightReceive,
 		OnDrop:         b.dropped,
 		HighMemory:     func() bool { return p.Pressure.Level() >= pressure.High },
 		QueueRoom:      func(mountpoint string) int64 { return p.Pressure.QueueRoom(b.diskClass(mountpoint)) },
@@ -310,16 +312,19 @@ func (b *Broker) members(mountpoint string, share mqtt.Share) (list []*registry.
 
 // apply applies the settings that take effect for new connections.
 func (b *Broker) apply(cfg *Config) {
-	b.config.Store(cfg)
 	b.Metrics.Custom.SetLimit(cfg.Metrics.MaxSeries)
-	for _, g := range b.Failovers.all() {
-		g.apply(cfg)
-	}
+	whenFull, _ := tenancy.ParseWhenFull(cfg.Sessions.WhenFull)
+	b.Tenants.SetWhenFull(whenFull)
+	b.applyToNode(cfg)
+	b.Failovers.follow()
+}
+
+// applyToNode is the part of apply that each node of a process needs.
+func (b *Broker) applyToNode(cfg *Config) {
+	b.config.Store(cfg)
 	policy, _ := router.ParsePolicy(cfg.Sessions.SharePolicy)
 	b.Router.SetPolicy(policy)
 	b.Router.SetStrategies(cfg.shareStrategies())
-	whenFull, _ := tenancy.ParseWhenFull(cfg.Sessions.WhenFull)
-	b.Tenants.SetWhenFull(whenFull)
 	sessions := cfg.Sessions.Config
 	if most := value.ByteSize(b.Pressure.Packets().Publish); most > 0 {
 		sessions.MaxPacketSize, sessions.MaxConnectSize = min(sessions.MaxPacketSize, most), min(sessions.MaxConnectSize, most)

@@ -8,6 +8,7 @@ import (
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/admin/query"
 	"github.com/lunemq/lunemq/broker/hook"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/session/registry"
 	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/transport/engine/goroutine"
@@ -28,16 +29,14 @@ type Failovers struct {
 func (f *Failovers) New(name string, s store.Store) (*Broker, error) {
 	h := f.host
 	p := Parts{Version: h.Version, Log: h.Log, Keys: h.Keys, Pressure: h.Pressure, Alarms: h.Alarms,
-		tenants: h.Tenants, failedOver: true, Store: s, Engine: goroutine.New(goroutine.Options{})}
-	cfg := h.Config()
-	b, err := compose(cfg, p, h.Metrics, h.chain.Load)
+		Store: s, Engine: goroutine.New(goroutine.Options{})}
+	b, err := compose(h.Config(), p, h.Metrics, h)
 	if err != nil {
 		return nil, err
 	}
 	b.replica = s
 	b.Drained, b.closed = func() { f.remove(b) }, func() { f.handOver(b) }
-	b.Server.Listeners, b.Server.Spans = h.Server.Listeners, h.Server.Spans
-	b.apply(cfg)
+	b.applyToNode(h.Config())
 	if err := b.openNode(h.Services, name, true); err != nil {
 		b.Registry.Close()
 		return nil, err
@@ -47,10 +46,36 @@ func (f *Failovers) New(name string, s store.Store) (*Broker, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.list = append(slices.Clone(f.list), b)
+	f.followLocked() // a reload may have missed it
 	for _, x := range f.recent {
 		b.Go(b.reviewer(x, nil))
 	}
 	return b, nil
+}
+
+// follow gives the nodes the present configuration of the host, and tells them of its hooks.
+func (f *Failovers) follow() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.followLocked()
+}
+
+func (f *Failovers) followLocked() {
+	for _, b := range f.list {
+		b.applyToNode(f.host.Config())
+		b.Router.SetFiltered(f.host.chain.Load().FiltersDeliveries())
+	}
+}
+
+// Owner returns the broker of this process that has the session of a client, or else the host.
+func (f *Failovers) Owner(key mqtt.SessionKey) *Broker {
+	list := f.all()
+	if len(list) > 0 && f.host.Registry.Get(key) == nil {
+		if i := slices.IndexFunc(list, func(b *Broker) bool { return b.Registry.Get(key) != nil }); i >= 0 {
+			return list[i]
+		}
+	}
+	return f.host
 }
 
 // recentFor is longer than the time from the failure of a machine to the failover of its node.

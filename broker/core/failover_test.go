@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/store"
 	"github.com/lunemq/lunemq/broker/store/memstore"
 )
 
@@ -151,5 +152,36 @@ func TestFailovers_CountDeliveriesOnce(t *testing.T) {
 	}
 	if bad := host.Imbalance(); bad != "" {
 		t.Error(bad)
+	}
+}
+
+// TestFailovers_ShareTheHostsRules: a node that has failed over queues what the host's listeners would deliver, and knows what
+// plugins have told the host.
+func TestFailovers_ShareTheHostsRules(t *testing.T) {
+	disk, key := memstore.New(), mqtt.SessionKey{ClientID: "c"}
+	var b store.Batch
+	b.AddSession(&store.Session{Key: key, Expiry: store.Forever, Offline: time.Now(), Subscriptions: []mqtt.Subscription{{Filter: "#", QoS: 1}}})
+	disk.Commit(&b, func(error) {})
+	host := brokertest.Start(t, brokertest.Options{ACL: "topic read permitted", Set: []string{"acl.format=mosquitto"}})
+	guest, err := host.Failovers.New("other@host", disk)
+	if err == nil {
+		err = guest.Load(t.Context())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer guest.Abandon(10 * time.Second)
+	for _, name := range []string{"denied", "permitted"} {
+		guest.Server.Inject(time.Now(), nil, &mqtt.Message{Topic: name, QoS: mqtt.AtLeastOnce}, nil)
+	}
+	if x := guest.Registry.Migrations().Extent(key); x.Messages != 1 {
+		t.Errorf("%d messages are queued", x.Messages)
+	}
+	host.Server.OpenTopics("bridge", map[string][]string{"": {"$aws/#"}})
+	if guest.Server.IsReservedTopic(&mqtt.Message{Topic: "$aws/a"}) {
+		t.Error("its bridges cannot publish to an opened topic")
+	}
+	if host.Failovers.Owner(key) != guest {
+		t.Error("a script cannot reach its sessions")
 	}
 }

@@ -92,6 +92,7 @@ func (b *Broker) buildChains(cfg *Config, list []hook.Plugin) error {
 		b.recheckClients()
 	}
 	b.Router.SetFiltered(chain.FiltersDeliveries())
+	b.Failovers.follow()
 	if chain.FiltersDeliveries() && !before.FiltersDeliveries() {
 		b.Server.FilterQueues()
 	}

@@ -167,6 +167,9 @@ const dueAdmitted = 256 << 10
 // beginDue begins the turn of an account, which may be nil, at a time when the node could acknowledge a message.
 func (n *Node) beginDue(ctx context.Context, account *tenancy.Account) error {
 	s := n.broker.Server
+	if err := s.Admission.Wait(ctx); err != nil {
+		return err
+	}
 	for {
 		if err := account.BeginTurn(ctx); err != nil {
 			return err
@@ -206,6 +209,10 @@ type duePage struct {
 func (p *duePage) judge(e spool.Entry) spool.Verdict {
 	if p.deliveries >= dueDeliveries || p.admitted >= dueAdmitted || p.blocked {
 		return spool.Verdict{Stop: true}
+	}
+	if p.Server.AwaitsRecords(e.Message) {
+		p.blocked = true
+		return spool.Verdict{Blocked: fmt.Errorf("message %s: this node has not received the cluster's users and roles yet", e.ID)}
 	}
 	if len(p.revoked) > 0 && p.revoke(e) {
 		return spool.Verdict{}

@@ -150,3 +150,15 @@ func TestRetain_Bulk(t *testing.T) {
 		}
 	}
 }
+
+// TestRetain_DeleteAll: the operator learns of the messages that "#" does not match.
+func TestRetain_DeleteAll(t *testing.T) {
+	b := brokertest.Start(t, brokertest.Options{})
+	for _, name := range []string{"!", "$SYS/a", "$a", "$a/b", "$ab/c/d", "b"} {
+		b.Router.Retained().Put(&mqtt.Message{Mountpoint: "m", Topic: name, Payload: []byte("x")})
+	}
+	want := "2 deleted\n# does not match topics that begin with $; to delete these too, use \"$a/#\" and \"$ab/#\"\n"
+	if got := b.Admin("retain delete topic=# --mountpoint=m --yes"); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -41,11 +41,13 @@ func (b *Broker) reauthorize(ctx context.Context, username string, c *registry.C
 	const attempts = 3
 	for attempt := 1; ; attempt++ {
 		client, user, changed := info.Client, info.Principal.Username(), x.changed
-		if client == nil || client.Ended() || client.Username != username { // otherwise plugins may know the connection
+		offline := client == nil || client.Ended()
+		if offline || client.Username != username { // otherwise plugins may know the connection
 			client = identity(&info, username)
 		}
+		needsLogin := offline && b.Server.ChainOf(client).HasRulesOfLogins() // the next connection asks about what has lapsed
 		x, err = b.reauthorizeAs(ctx, c, &info, client, func(sent string, sub mqtt.Subscription) bool {
-			return about == nil || about(client, conn.AsRequested(sent, sub).Filter)
+			return about == nil || about(client, conn.AsRequested(sent, sub).Filter) && (!needsLogin || b.Server.Denied(client, sent, sub))
 		})
 		x.changed += changed
 		if !errors.Is(err, errRightsChanged) || attempt == attempts {
@@ -196,7 +198,10 @@ func (b *Broker) reauthorizeAs(ctx context.Context, c *registry.Client, info *re
 		if err = ctx.Err(); err != nil {
 			break // the verdict may be the result of the cancellation
 		}
-		x.undecided = x.undecided || why.Decision != hook.OK && why.Outage != 0
+		if now == nil && why.NoPlugin && info.Client == nil && client.Listener == nil && b.permitsVersion5(ctx, info, client.Username, sent, sub) {
+			continue // its next connection shows the version
+		}
+		x.undecided = x.undecided || why.Decision != hook.OK && !b.Server.IsFinal(&why)
 		if now != nil {
 			x.permitted = append(x.permitted, topic.Join(now.ShareName, now.Filter))
 		}
@@ -243,10 +248,21 @@ func identity(info *registry.Info, username string) *hook.Client {
 	return client
 }
 
+// permitsVersion5 reports whether the hooks for MQTT 5.0 may permit a subscription. A restored session does not say which version its client has.
+func (b *Broker) permitsVersion5(ctx context.Context, info *registry.Info, username, sent string, sub mqtt.Subscription) bool {
+	client := identity(info, username)
+	client.Version = mqtt.V5
+	if !b.Server.ChainOf(client).GrantsByHook() {
+		return false
+	}
+	now, _ := b.checkSubscription(ctx, client, sent, sub)
+	return now != nil
+}
+
 // stillAdded returns a function that reports whether plugins add a filter to one of the requests of a session. After the
 // failure of a plugin it reports true. The plugins are asked at its first call.
 func (b *Broker) stillAdded(ctx context.Context, client *hook.Client, info *registry.Info) func(filter string) bool {
-	undecided := func(v *hook.Verdict) bool { return v != nil && v.Decision != hook.OK && v.Outage != 0 }
+	undecided := func(v *hook.Verdict) bool { return v != nil && v.Decision != hook.OK && !b.Server.IsFinal(v) }
 	ask := sync.OnceValues(func() (added map[string]bool, failed bool) {
 		added = map[string]bool{}
 		for sent, sub := range info.Subscriptions {
@@ -284,7 +300,7 @@ func (b *Broker) checkSubscription(ctx context.Context, client *hook.Client, sen
 	v, mod := b.askAgain(ctx, client, asked)
 	granted := asked.Subscription
 	switch {
-	case v.Decision != hook.OK && v.Outage == 0:
+	case v.Decision != hook.OK && b.Server.IsFinal(&v):
 		return nil, v
 	case v.Decision != hook.OK:
 		if ctx.Err() == nil {
@@ -720,12 +736,15 @@ func (b *Broker) reauthorizeWill(ctx context.Context, c *registry.Client, info *
 	if info.Will == nil || !x.Will(client, info.Will.Request().Topic) {
 		return
 	}
+	if info.Client != nil && !info.Client.Ended() { // plugins may know the connection
+		client = info.Client
+	}
 	w := info.Will
 	m, asked := *w.Message, w.Request()
 	m.Mountpoint, m.Topic, m.QoS, m.Retain = key.Mountpoint, asked.Topic, asked.QoS, asked.Retain
 	v, _ := b.Server.MayPublish(ctx, b.Server.ChainOf(client),
-		&hook.Publish{Client: client, Message: &m, Will: true, WillDelay: w.Delay, WillExpiry: w.Expiry})
-	if v.Decision != hook.OK && v.Outage == 0 {
+		&hook.Publish{Client: client, Message: &m, Will: true, Again: true, WillDelay: w.Delay, WillExpiry: w.Expiry})
+	if v.Decision != hook.OK && b.Server.IsFinal(&v) {
 		b.Log.Info("will removed: the client may no longer publish it", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "topic", asked.Topic, "reason", v.Reason)
 		b.recordRevocation(client, "publish", asked.Topic, "will removed", v)
 		c.RefuseWill(w)

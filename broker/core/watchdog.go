@@ -223,7 +223,11 @@ func (ls *Listeners) stateChange() {
 func (b *Broker) levelChange(l pressure.Level) {
 	b.Listeners.stateChange()
 	if l >= pressure.High {
-		go b.Registry.SpillAll()
+		go func() {
+			for _, node := range append([]*Broker{b}, b.Failovers.all()...) {
+				node.Registry.SpillAll()
+			}
+		}()
 	}
 }
 

@@ -97,7 +97,7 @@ func (a *Answers[Q, R]) keep(v *Verdict, r R) {
 // Result returns the answer of a plugin whose last script or endpoint has answered v: the verdict, and all modifiers.
 func (a *Answers[Q, R]) Result(v Verdict) (Verdict, R) {
 	if a.changed && v.Decision == Next {
-		v = Verdict{Changed: true, File: a.file, Line: a.line}
+		v = Verdict{Changed: true, File: a.file, Line: a.line, Outage: v.Outage}
 	}
 	v.composed = a.changed
 	return v, a.changes

@@ -245,6 +245,7 @@ type Publish struct {
 	Client  *Client
 	Message *mqtt.Message
 	Will    bool // the message is the client's will
+	Again   bool // that will was accepted earlier
 	// WillDelay and WillExpiry are the will delay interval and the message expiry interval of a will that
 	// is being authorized, 0 = none. Neither has started yet.
 	WillDelay, WillExpiry time.Duration

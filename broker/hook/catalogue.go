@@ -174,6 +174,9 @@ type Plugin struct {
 	// Forget removes what the plugin has cached of its decisions about a client, before the client's subscriptions are authorized again on
 	// request. It reports whether decisions remain that only a new login can replace. It must not block. nil = nothing is cached.
 	Forget func(c *Client) (needsLogin bool)
+	// RulesOfLogins reports whether the plugin may permit subscriptions by rules that it has only while the client is connected. It
+	// must not block. nil = never.
+	RulesOfLogins func() bool
 	// Unbound is true if no login of the plugin has Login.Bound, so that it need not be asked on the listener of a tenant.
 	Unbound bool
 	// AllowsReceive reports whether a rule of the plugin lets a client receive a topic name, even if MayReceive of a

@@ -330,6 +330,11 @@ func (c *Chain) Forget(client *Client) (needsLogin bool) {
 	return needsLogin
 }
 
+// HasRulesOfLogins reports whether Plugin.RulesOfLogins is true for any plugin.
+func (c *Chain) HasRulesOfLogins() bool {
+	return slices.ContainsFunc(c.Plugins(), func(p Plugin) bool { return p.RulesOfLogins != nil && p.RulesOfLogins() })
+}
+
 func (c *Chain) callAdmit(e *entry[func(*Client) Verdict], client *Client) (v Verdict) {
 	defer c.guard(e.plugin, "admit", &v)
 	return e.hook(client)
@@ -422,6 +427,9 @@ func (c *Chain) AuthOnPublish(ctx context.Context, q *Publish) (Verdict, *Publis
 		last.note(e.plugin, &v)
 	}
 	v := last.undecided(len(c.authOnPublish), c.authzListed)
+	if q.Again {
+		v.Outage = last.outage // the failed plugin might have permitted it
+	}
 	changed.refused("auth_on_publish", &v)
 	return v, nil
 }

@@ -68,9 +68,24 @@ type copyProgress struct {
 }
 
 // ownerRecord, followed by the names of the node and of a log, is the record with the name of that node's own partition.
-// Like those of Node.SaveState it fails over with the node, but is not restored from a backup into a cluster. So a restored
-// node begins a new partition, and so does a copy of the store that runs under another name.
+// Like those of Node.SaveState it fails over with the node, but is not restored from a backup into a cluster. A store that may have
+// gone back in time must begin a new partition, which it does without this record, or under another name.
 const ownerRecord = "N\x00log "
+
+// RenewPartitions makes the node of a store that is not in use begin a new partition of each log.
+func RenewPartitions(st store.Store) error {
+	b := store.Batch{Sync: true}
+	err := st.Records(ownerRecord, func(name string, _ []byte) bool {
+		b.DropRecord(name)
+		return true
+	})
+	if err != nil || b.Empty() {
+		return err
+	}
+	done := make(chan error, 1)
+	st.Commit(&b, func(err error) { done <- err })
+	return <-done
+}
 
 // logLocked returns a log, and creates it if necessary. Called with s.mu held.
 func (s *Set) logLocked(name string) (*Log, error) {

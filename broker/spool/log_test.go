@@ -50,6 +50,10 @@ func TestLog_CopyOfAStoreWritesAnotherPartition(t *testing.T) {
 	if _, _, clone := openLog(t, st, "b"); clone.own.ID == log.own.ID || clone.Stats().Entries != 1 {
 		t.Error("two nodes write one partition")
 	}
+	check(RenewPartitions(st))
+	if _, _, renewed := openLog(t, st, "a"); renewed.own.ID == log.own.ID || renewed.Stats().Entries != 1 {
+		t.Error("a node that rejoins continues its partition")
+	}
 }
 
 func TestLog_IsCopiedAgainAfterAFailedCommit(t *testing.T) {

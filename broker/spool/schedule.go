@@ -337,6 +337,13 @@ func (s *Schedule) Delete(ctx context.Context, mountpoint string, match func(*En
 	return total, err
 }
 
+// Moving reports whether entries that match may be on their way to another node, where Each and Delete do not find them.
+func (s *Schedule) Moving(match func(*Entry) bool) bool {
+	return s.set.sealed.Load() || slices.ContainsFunc(s.set.ParcelsFor(s.name), func(p *Parcel) bool {
+		return slices.ContainsFunc(p.Content(), func(e Entry) bool { return match(&e) })
+	})
+}
+
 // pageOf returns the first page of the entries in spans, the parts of these that it covers, and the others.
 func (s *Schedule) pageOf(spans []span) (list []Entry, covered, rest []span, err error) {
 	bytes := pageBytes

@@ -49,10 +49,14 @@ func (st stage) ask(ctx context.Context, q *question, fill func(*schema.Values),
 	}
 	scripts := *e.scripts.Load()
 	var c call
+	var outage hook.Outage // with on_error = next
 	for i, s := range scripts {
 		if !st.begin(&c, ctx, s, k, &q.about) {
-			if s.failsClosed(k) && e.cfg.Load().OnError != "next" {
-				return failClosedVerdict(s, k)
+			if s.failsClosed(k) {
+				if e.cfg.Load().OnError != "next" {
+					return failClosedVerdict(s, k)
+				}
+				outage = hook.PluginOutage
 			}
 			continue
 		}
@@ -67,6 +71,7 @@ func (st stage) ask(ctx context.Context, q *question, fill func(*schema.Values),
 		if c.err != nil {
 			c.err = luaconv.RedactError(c.err, q.secret)
 			v = c.verdict()
+			outage = v.Outage
 		}
 		c.addPosition(&v, modified)
 		if q.record != nil && v.Decision == hook.OK && k.authorizes() {
@@ -82,7 +87,10 @@ func (st stage) ask(ctx context.Context, q *question, fill func(*schema.Values),
 			return v
 		}
 	}
-	return e.explainNext(k, q.record)
+	if v = e.explainNext(k, q.record); k.authorizes() {
+		v.Outage = outage // a refusal then ends no existing subscription or will
+	}
+	return v
 }
 
 // AuthOnRegister implements hook.AuthOnRegister.

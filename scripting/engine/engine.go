@@ -84,7 +84,7 @@ type Engine struct {
 
 	mu            sync.Mutex
 	dirUnreadable bool            // the folder of scripts could not be read
-	hadCacheUser  bool            // a script that uses auth_cache was loaded; its last calls may insert rules after it has gone
+	hadCacheUser  atomic.Bool     // a script that uses auth_cache was loaded; its last calls may insert rules after it has gone
 	unloaded      map[string]bool // unloaded by an operator, although their files exist
 	watch         *filewatch.Watcher
 	retry         *time.Timer // starts the next attempt to load failed scripts, see scheduleRetryLocked
@@ -405,9 +405,9 @@ func (e *Engine) announceLocked() {
 	for i := range now {
 		now[i].sampled = e.sampled(slot(i))
 	}
-	e.hadCacheUser = e.hadCacheUser || lateCache || earlyCache
+	e.hadCacheUser.Store(e.hadCacheUser.Load() || lateCache || earlyCache)
 	for _, k := range []slot{authOnPublish, authOnSubscribe, onClientOffline, onClientGone, onSessionExpired} {
-		now[k].cache = e.hadCacheUser || len(*e.scripts.Load()) > 0 || e.host.Cache.Used()
+		now[k].cache = e.hadCacheUser.Load() || len(*e.scripts.Load()) > 0 || e.host.Cache.Used()
 		now[k].late = now[k].late || lateCache && k.authorizes()
 	}
 	e.cacheIsLate.Store(lateCache && !earlyCache)
@@ -465,6 +465,7 @@ func (e *Engine) Plugin() hook.Plugin {
 		ByTopic:        func(*hook.Client, string) (hook.Decision, bool) { return hook.Next, !asked && !e.host.Cache.Used() },
 		ReportLost:     mask[onClientOffline].has || mask[onClientGone].has,
 		Forget:         e.host.Cache.Has,
+		RulesOfLogins:  func() bool { return e.hadCacheUser.Load() || e.host.Cache.Used() },
 		DryRun:         e.dryRun,
 		ChangeRefused:  e.warnChangeRefused,
 	}

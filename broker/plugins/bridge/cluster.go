@@ -28,6 +28,8 @@ type claim struct {
 	Setting string `json:"setting,omitempty"`
 	// Retained are the local filters whose retained messages have been queued.
 	Retained []string `json:"retained,omitempty"`
+	// Mountpoint is that of Retained; nil in the record of an earlier version.
+	Mountpoint *string `json:"mountpoint,omitempty"`
 }
 
 func parseClaim(value string, _ bool) (c claim) {

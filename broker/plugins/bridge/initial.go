@@ -24,7 +24,11 @@ const initialPage = 500
 
 // queueRetained queues the retained messages of the outgoing patterns with retain that the claim does not list yet.
 func (r *runner) queueRetained(ctx context.Context) error {
-	before, initial := r.claim().Retained, r.node.Spool(r.service()+initialSuffix)
+	stored, mountpoint, initial := r.claim(), r.spec.mountpoint(), r.node.Spool(r.service()+initialSuffix)
+	before, current := stored.Retained, stored.Mountpoint != nil && *stored.Mountpoint == mountpoint
+	if stored.Mountpoint != nil && !current {
+		before = nil
+	}
 	var filters []string
 	var page []*mqtt.Message
 	size := 0
@@ -56,10 +60,10 @@ func (r *runner) queueRetained(ctx context.Context) error {
 			return err
 		}
 	}
-	if slices.Equal(filters, before) {
+	if slices.Equal(filters, stored.Retained) && (current || len(filters) == 0) {
 		return nil
 	}
-	return r.updateClaim(context.WithoutCancel(ctx), func(c *claim) { c.Retained = filters })
+	return r.updateClaim(context.WithoutCancel(ctx), func(c *claim) { c.Retained, c.Mountpoint = filters, &mountpoint })
 }
 
 // importSessions moves the queues of the bridge's local sessions to the initial spool, and ends their subscriptions.

@@ -168,3 +168,16 @@ func TestTenant_RemoteIgnoresWindow(t *testing.T) {
 		}
 	}
 }
+
+// TestTenant_RetainedAfterChangeOfHands: the retained messages of the next mountpoint are sent, also with the same pattern.
+func TestTenant_RetainedAfterChangeOfHands(t *testing.T) {
+	far := brokertest.Start(t, brokertest.Options{})
+	sub := subscriber(far, "#")
+	b, p := start(t, brokertest.Options{}, far.Addr, "topic.1=t/* out 1 retain", "mountpoint=acme")
+	b.Inject(&mqtt.Message{Mountpoint: "beta", Topic: "t/old", Payload: []byte("x"), QoS: 1, Retain: true})
+	p.wait("up", isUp)
+	p.configure(append(p.set, "bridge.tcp.br.mountpoint=beta")...)
+	if got := sub.Take().Topic; got != "t/old" {
+		t.Errorf("got %s", got)
+	}
+}

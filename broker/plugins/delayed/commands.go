@@ -3,6 +3,7 @@ package delayed
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -135,8 +136,13 @@ func (p *plugin) cancel(ctx context.Context, c *admin.Call, n *broker.Node) (adm
 		return nil, err
 	}
 	mountpoint, _ := c.Flag("mountpoint")
-	count, err := n.Schedule(name).Delete(ctx, mountpoint, match)
+	schedule := n.Schedule(name)
+	moving := schedule.Moving(match)
+	count, err := schedule.Delete(ctx, mountpoint, match)
 	p.cancelled.Inc(int64(count))
+	if err == nil && (moving || schedule.Moving(match)) {
+		err = errors.New("delayed messages are moving to another node because of cluster leave; repeat the command when that has ended")
+	}
 	if err != nil {
 		return nil, fmt.Errorf("stopped after %d messages: %w", count, err)
 	}

@@ -177,6 +177,9 @@ func (b *batch) write(ctx context.Context, items []*item) error {
 	}
 	began := time.Now()
 	err := w.write(ctx, records, len(items) == 1)
+	if w.searching && isSuspect(err) {
+		err = &target.Rejection{Err: err, Ambiguous: true}
+	}
 	var rest []*item
 	sent := false
 	for _, x := range items {
@@ -252,3 +255,8 @@ func unconfirmed(rows []*target.Record) []*target.Record {
 }
 
 func isRejection(err error) bool { return errors.As(err, new(*target.Rejection)) }
+
+func isSuspect(err error) bool {
+	e, ok := errors.AsType[*target.Error](err)
+	return ok && e.Suspect
+}

@@ -29,6 +29,8 @@ const (
 	// stopGrace is how long a write may continue after the sink was told to stop. Interrupting it causes repeats.
 	// A tenant gets half of it, since a stop waits only briefly for tenants.
 	stopGrace = 2 * time.Second
+	// searchAfter is how long all attempts must fail with a suspect error (target.Error.Suspect) before one searches for a bad message.
+	searchAfter = 30 * time.Second
 )
 
 // sink is one sink with one version of its settings. Safe for concurrent use.
@@ -60,7 +62,8 @@ type sink struct {
 //   - Its failure clearly concerns its data, and the sink is proven.
 //   - Or it fails again after the target has confirmed a later message, the witness.
 //
-// Without evidence it stays in the spool, and the worker tries later messages to find a witness.
+// Without evidence it stays in the spool, and the worker tries later messages to find a witness. For a suspect error it does so only
+// once in searchAfter, so a message must fail for twice that time. Otherwise an overloaded server would cause dead letters.
 type worker struct {
 	sink    *sink
 	node    string
@@ -72,6 +75,9 @@ type worker struct {
 	trimmed uint64         // all entries up to this number are settled
 	witness uint64         // highest number that the target has confirmed
 	probed  uint64         // the search for a witness continues after this number
+
+	suspected time.Time // since when all rounds have failed with a suspect error; zero = the last one has not
+	searching bool      // this round treats such errors as rejections
 }
 
 func (s *sink) newWorker(node string, from *spool.Spool) *worker {
@@ -94,7 +100,14 @@ func (w *worker) run(ctx context.Context) {
 	defer w.target.Close()
 	defer w.removal.Wait()
 	attempt := func() error {
-		if err := w.round(ctx); err != nil {
+		w.searching = !w.suspected.IsZero() && time.Since(w.suspected) >= searchAfter
+		err := w.round(ctx)
+		if w.searching || !isSuspect(err) {
+			w.suspected = time.Time{}
+		} else if w.suspected.IsZero() {
+			w.suspected = time.Now()
+		}
+		if err != nil {
 			return errors.New(describe(w.sink.config, err))
 		}
 		return nil

@@ -28,7 +28,7 @@ import (
 )
 
 // rig is a worker in simulated time, with a spool and a target in memory. The target finds payloads that begin with
-// "invalid" invalid, and rejects batches with one that begins with "rejected" or "ambiguous".
+// "invalid" invalid, and rejects batches with one that begins with "rejected" or "ambiguous". Those with "suspect" get errSuspect.
 type rig struct {
 	t     *testing.T
 	sink  *sink
@@ -151,6 +151,8 @@ func (r *rig) Write(ctx context.Context, records []*target.Record) error {
 			x.Invalid = errors.New("no number")
 		case strings.HasPrefix(p, "rejected"), strings.HasPrefix(p, "ambiguous"):
 			err = &target.Rejection{Err: errors.New("status 400"), Ambiguous: p[0] == 'a'}
+		case strings.HasPrefix(p, "suspect"):
+			err = errSuspect
 		default:
 			valid = append(valid, p)
 		}
@@ -239,6 +241,38 @@ func TestTargetThatRejectsEverything(t *testing.T) {
 		r.with(func() { r.fault = nil })
 		r.after(10*time.Second, "a b c d e f", "", 0)
 	}, "batch_size=2")
+}
+
+var errSuspect = &target.Error{Setting: "url", Text: "status 500", Suspect: true}
+
+// TestMessageThatBreaksTheServer: it holds up the others for searchAfter, and becomes a dead letter after twice that time.
+func TestMessageThatBreaksTheServer(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.publish("a", "suspect1", "b", "suspect2", "c", "d", "e")
+		r.after(searchAfter-time.Second, "", "", 7)
+		r.alarm("status 500")
+		r.after(10*time.Second, "a b", "", 6)
+		r.after(3*searchAfter, "a b c d e", "suspect1 suspect2", 0)
+		r.alarm("")
+	}, "batch_size=4")
+}
+
+// TestServerThatFailsAtTimes: neither an outage nor the shorter failures that follow it make dead letters.
+func TestServerThatFailsAtTimes(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.with(func() { r.fault = errSuspect })
+		r.publish("a", "b", "c")
+		r.after(time.Hour, "", "", 3)
+		want := "a b c"
+		for range 10 {
+			r.with(func() { r.fault = nil })
+			r.after(10*time.Second, want, "", 0)
+			r.with(func() { r.fault = errSuspect })
+			r.publish("d", "e")
+			r.after(20*time.Second, want, "", 2)
+			want += " d e"
+		}
+	})
 }
 
 // TestLongRunOfBadMessages: the search for a witness takes several rounds, and sends nothing twice.

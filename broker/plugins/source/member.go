@@ -270,7 +270,7 @@ func (m *member) publish(ctx context.Context, entries []spool.Entry) (finished i
 			continue
 		}
 		committed.Done()
-		if refusal, ok := errors.AsType[*conn.Refusal](err); !ok || refusal.Cause == conn.Unavailable {
+		if refusal, ok := errors.AsType[*conn.Refusal](err); !ok || refusal.Cause == conn.Unavailable && !refusal.Fanout {
 			results[i] = err
 			break
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
+	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/sink"
 	"github.com/lunemq/lunemq/broker/plugins/sink/kafka"
@@ -159,6 +160,20 @@ func TestTenant(t *testing.T) {
 	if r.client.Quiet(); r.Node.RetainedMessage("acme", "k/a") == nil {
 		t.Error("the tenant lacks the message")
 	}
+}
+
+// TestTooManyReceivers: such a record does not hold up those for other topics.
+func TestTooManyReceivers(t *testing.T) {
+	r, limits := start(t, "source.s.mountpoint=acme", "listener.tcp.default.mountpoint=acme", "check_usernames=off"), tenancy.NoLimits()
+	r.client.Subscribe(mqtt.AtLeastOnce, "#")
+	other, _ := r.Connect(packet.Connect{ClientID: "other", CleanStart: true})
+	other.Subscribe(mqtt.AtLeastOnce, "wide/a")
+	limits.Receivers = 1
+	r.Tenants.Update(map[string]*tenancy.Limits{"acme": &limits})
+	r.kafka.Produce("a", "wide", "1")
+	r.kafka.Produce("a", "narrow", "2")
+	r.receives("narrow/a", "2")
+	r.shows("spool list name=source.s.rejected", "too many receivers")
 }
 
 func TestWrongSettingsAreRefused(t *testing.T) {

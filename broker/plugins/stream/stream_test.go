@@ -19,6 +19,7 @@ import (
 	"github.com/lunemq/lunemq/broker"
 	"github.com/lunemq/lunemq/broker/admin"
 	"github.com/lunemq/lunemq/broker/brokertest"
+	"github.com/lunemq/lunemq/broker/hook"
 	"github.com/lunemq/lunemq/broker/limits/ledger"
 	"github.com/lunemq/lunemq/broker/limits/pressure"
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
@@ -376,12 +377,39 @@ func TestRemovedStreamKeepsItsMessages(t *testing.T) {
 	}
 	brokertest.Eventually(t, unused)
 	c, _ = b.Connect(persistent)
+	for _, filters := range [][]packet.TopicFilter{{{Filter: "$stream/s"}}, {{Filter: "x"}, {Filter: "$stream/s"}}} { // many libraries subscribe again
+		c.Send(&packet.Subscribe{PacketID: 1, Topics: filters})
+		if ack := brokertest.Next[*packet.Suback](c); !ack.Codes[len(filters)-1].IsError() {
+			t.Errorf("got %+v", ack)
+		}
+	}
 	if lines, err := read(t, b, "name=s"); len(lines) != 1 || !strings.Contains(b.Admin("stream show"), "unused") {
 		t.Errorf("got %+v, %v", lines, err)
 	}
 	b.Set("stream.s.topic=a")
 	expect(t, c, "a=1")
 	brokertest.Eventually(t, func() bool { return !unused() })
+}
+
+// toStream rewrites all filters to the stream s.
+type toStream struct{}
+
+func (toStream) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
+	if q.Topics[0].Filter != "history" {
+		return hook.Accept, nil
+	}
+	topics := slices.Clone(q.Topics)
+	topics[0].Filter, topics[0].Subscription.Filter = "$stream/s", "$stream/s"
+	return hook.Accept, &hook.SubscribeResult{Topics: topics}
+}
+
+// TestRewrittenFilter: the subscription has its position at SUBACK, and the properties of SUBSCRIBE apply.
+func TestRewrittenFilter(t *testing.T) {
+	b := start(t, brokertest.Options{Set: []string{"plugins.history=on", "plugins.history.priority=1"}, Plugins: []broker.Plugin{brokertest.Hooks("history", toStream{})}})
+	publish(t, connect(b, "pub"), "a=1")
+	c := connect(b, "c")
+	subscribe(c, "history", mqtt.UserProperty{Key: offsetProperty, Value: "earliest"})
+	expect(t, c, "a=1")
 }
 
 func TestCheckConfig(t *testing.T) {

@@ -1,6 +1,7 @@
 package retain
 
 import (
+	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/mqtt"
@@ -177,4 +178,24 @@ func (s *Store) scan(cursor Cursor, limit int, dst []*mqtt.Message, in func(*spa
 		sp.mu.RUnlock()
 	}
 	return dst, cursor, more
+}
+
+// ReservedRoots returns up to limit first levels of topics that begin with "$", in order. No wildcard matches them.
+//
+// Spec: MQTT 5.0 §4.7.2 [MQTT-4.7.2-1].
+func (s *Store) ReservedRoots(mountpoint string, limit int) (levels []string) {
+	sp := s.rlock(mountpoint)
+	defer sp.mu.RUnlock()
+	for from := "$"; len(levels) < limit; from = below(levels[len(levels)-1]) {
+		var level string
+		sp.ascend(from, func(e *entry) bool {
+			level = firstLevel(e.topic())
+			return false
+		})
+		if !strings.HasPrefix(level, "$") {
+			break
+		}
+		levels = append(levels, strings.Clone(level))
+	}
+	return levels
 }

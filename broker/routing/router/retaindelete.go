@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/lunemq/lunemq/broker/admin"
@@ -29,7 +30,7 @@ func (rc retainedCommands) deleteRetained(
 		if err := topic.ValidateFilter(name, 0); err != nil {
 			return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 		}
-		return rc.deleteMatching(ctx, mountpoint, name, c.Bool("yes", false), st)
+		return rc.deleteMatching(ctx, c, mountpoint, name, st)
 	}
 	if err := topic.ValidateName(name, 0); err != nil {
 		return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
@@ -79,8 +80,12 @@ func (rc retainedCommands) drop(ctx context.Context, list []*mqtt.Message, st st
 const preview = 10
 
 // deleteMatching deletes the retained messages that match a filter, or shows the first ones.
-func (rc retainedCommands) deleteMatching(ctx context.Context, mountpoint, filter string, yes bool,
+func (rc retainedCommands) deleteMatching(ctx context.Context, c *admin.Call, mountpoint, filter string,
 	st store.Committer) (admin.Result, error) {
+	yes, silent := c.Bool("yes", false), []string(nil)
+	if yes {
+		silent = c.Unreachable(ctx)
+	}
 	t := admin.Table{Columns: []string{"topic", "bytes"}}
 	var page []*mqtt.Message
 	var cursor retain.Cursor
@@ -111,9 +116,31 @@ func (rc retainedCommands) deleteMatching(ctx context.Context, mountpoint, filte
 			}
 		}
 	}
-	if yes {
-		return admin.Text(fmt.Sprintf("%d deleted", n)), nil
+	if len(silent) > 0 {
+		return nil, fmt.Errorf("deleted %d retained messages, but %s did not answer and may have further ones; repeat the command later",
+			n, strings.Join(silent, " and "))
 	}
-	t.Note = fmt.Sprintf("%d retained messages would be deleted; use --yes to delete them", n)
+	hint := rc.unmatched(mountpoint, filter)
+	if yes {
+		return admin.Text(fmt.Sprintf("%d deleted%s", n, hint)), nil
+	}
+	t.Note = fmt.Sprintf("%d retained messages would be deleted; use --yes to delete them%s", n, hint)
 	return t, nil
+}
+
+// unmatched returns a line about the messages that the filter "#" leaves, or "".
+func (rc retainedCommands) unmatched(mountpoint, filter string) string {
+	if filter != "#" {
+		return ""
+	}
+	var rest []string
+	for _, level := range rc.router.retained.ReservedRoots(mountpoint, preview) {
+		if level != "$SYS" {
+			rest = append(rest, fmt.Sprintf("%.64q", level+"/#"))
+		}
+	}
+	if len(rest) == 0 {
+		return ""
+	}
+	return "\n# does not match topics that begin with $; to delete these too, use " + strings.Join(rest, " and ")
 }

@@ -289,6 +289,9 @@ func TestSpool_ReceiverLeaves(t *testing.T) {
 				if err := sender.Admin("cluster", "leave", "node="+sender.Name, "--timeout=2"); err == nil {
 					t.Fatal("the sender has left")
 				}
+				if got := sender.Broker.Admin("delayed delete topic=#"); !strings.Contains(got, "repeat the command") {
+					t.Errorf("a deletion misses the message in the parcel, but got %s", got)
+				}
 				sender.Kill()
 				x.Node(2).LowDisk(false)
 				if how == "after a restart" {

@@ -9,6 +9,7 @@
 //	the store has failed                       the next incarnation has it, and publishes it
 //	the node has no lease, or no disk space    it is held until it has
 //	it starts, and may lack a revocation       it is held until the node has fetched the shared records
+//	it has lost these, and would drop it       likewise
 //	the node may have missed a connection      it is held for a moment: after a start or halt, or while a member is silent
 //
 // A held will stays in the store, and its client's ownership record stays in the table. So the next connection asks this

@@ -177,7 +177,7 @@ func (w *Wills) next(now time.Time) *due {
 	return w.held.pop(func(pending *due) bool {
 		age := min(now.Sub(pending.at), now.Sub(w.node.Started()))
 		waits := age < holdLeast || pending.behind && age < holdMost && (!w.members.Current() || w.awaitsCluster(pending)) ||
-			!w.canPublish(pending.key) || pending.ticket.Held()
+			!w.canPublish(pending.key) || w.node.AwaitsRecords(pending.will.Message) || pending.ticket.Held()
 		pending.admitted = !waits || pending.requested
 		return !waits || pending.released
 	})

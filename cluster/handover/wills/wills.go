@@ -125,7 +125,7 @@ func (w *Wills) Publish(now time.Time, info *hook.Client, will *mqtt.Will, b *st
 	pending := newDue(info, will)
 	w.table.Lock()
 	uncertain, superseded := w.assess(pending), w.superseded(pending)
-	admitted := !uncertain && w.canPublish(pending.key)
+	admitted := !uncertain && w.canPublish(pending.key) && !w.node.AwaitsRecords(will.Message)
 	hold := !admitted && !superseded && !will.Volatile && !w.awaited(pending)
 	if hold {
 		pending.record, pending.ticket = registry.KeepWill(will, b), b.Ticket()

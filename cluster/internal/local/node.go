@@ -73,6 +73,8 @@ type Parts struct {
 	Paced func() bool
 	// Reserved reports whether a session belongs to a plugin.
 	Reserved func(mqtt.SessionKey) bool
+	// AwaitsRecords is conn.Server.AwaitsRecords.
+	AwaitsRecords func(*mqtt.Message) bool
 	// Admission is conn.Server.Admission. It opens when a node that starts has the shared records of the reachable members.
 	Admission interface {
 		Opened() bool

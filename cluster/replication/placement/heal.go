@@ -360,7 +360,7 @@ func (m *Machine) discard(node membership.Node) {
 // mayResetLog reports whether each group has a quorum without this machine. Two machines must not rely on each other
 // for that, so each has its own time slots, which are long enough for the others to notice that it is gone.
 func (m *Machine) mayResetLog(now time.Time) bool {
-	members := m.view.Load().Members
+	members, now := m.view.Load().Members, m.commonTime(now)
 	slot, elapsed := now.UnixNano()/int64(resetSlot), time.Duration(now.UnixNano())%resetSlot
 	if members[slot%int64(len(members))].ID != m.config.Self.ID || elapsed > 2*interval || !m.replicated.Load() {
 		return false

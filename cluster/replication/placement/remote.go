@@ -28,6 +28,7 @@ type remoteMachine struct {
 	reports  map[membership.Node]report
 	space    space                 // on the other machine's disk
 	shortage pressure.DiskShortage // there, for tenants
+	skew     time.Duration         // how far its clock is ahead
 }
 
 // report is what another machine has sent about its replica of a node's store.
@@ -66,7 +67,7 @@ func (m *Machine) Up(l *link.Link) link.User {
 	defer m.mu.Unlock()
 	o := &remoteMachine{machine: m, node: l.Peer.Node, replicas: int(l.Peer.Replicas), link: l}
 	if before := m.remotes[o.node]; before != nil {
-		o.reports, o.space, o.shortage = before.reports, before.space, before.shortage
+		o.reports, o.space, o.shortage, o.skew = before.reports, before.space, before.shortage, before.skew
 	}
 	m.remotes[o.node] = o
 	m.wake()
@@ -179,4 +180,21 @@ func (o *remoteMachine) Receive(l *link.Link, f link.Frame) error {
 func (*remoteMachine) Pause(*link.Link) {}
 
 // Clock implements link.User.
-func (*remoteMachine) Clock(*link.Link, time.Duration, time.Duration) {}
+func (o *remoteMachine) Clock(_ *link.Link, skew, _ time.Duration) {
+	o.machine.mu.Lock()
+	defer o.machine.mu.Unlock()
+	o.skew = skew
+}
+
+// commonTime converts now to the clock of the linked machine with the lowest ID, which may be this one.
+func (m *Machine) commonTime(now time.Time) time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	lowest, skew := m.config.Self.ID, time.Duration(0)
+	for node, o := range m.remotes {
+		if o.link != nil && node < lowest {
+			lowest, skew = node, o.skew
+		}
+	}
+	return now.Add(skew)
+}

@@ -7,6 +7,13 @@
   become: true
   serial: "{{ at_a_time | default('100%') }}"
   tasks:
+    - name: The cluster can do without this node
+      when: at_a_time is defined
+      ansible.builtin.command:
+        cmd: lunemq-admin cluster show --wait=60
+        removes: /run/lunemq/admin.sock # a node that does not run takes nothing away
+      changed_when: false
+
     - name: Repository for apt
       when: ansible_pkg_mgr == "apt"
       block:

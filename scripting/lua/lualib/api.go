@@ -17,9 +17,9 @@ var apiModule = Module{
 	Name: "vmq_api", Doc: "Controls the broker. Also available as lunemq. In the hook of a client with a mountpoint, and in timers that it starts, that mountpoint is the default.",
 	Functions: []Function{
 		{Name: "disconnect_by_subscriber_id", Params: []Param{apiClient, {"options", "table?", "do_cleanup = true also deletes the session"}}, Returns: "string",
-			Doc: `Disconnects a client. Returns \"ok\" or \"not_found\".`},
+			Doc: `Disconnects a client of this machine; lunemq-admin session disconnect also reaches the others. Returns "ok" or "not_found".`},
 		{Name: "reauthorize_subscriptions", Params: []Param{{"username", "string?", "arguments passed to auth_on_subscribe"}, apiClient, {"options", "table?", "not used"}}, Returns: "string",
-			Doc: `Authorizes each subscription of a client again in the background, removes those that are refused, and returns "ok". If the client has rules in auth_cache, they decide: insert the new ones first. While a hook fails, the client's messages are held back.`},
+			Doc: `Authorizes each subscription of a client of this machine again in the background, removes those that are refused, and returns "ok". If the client has rules in auth_cache, they decide: insert the new ones first. While a hook fails, the client's messages are held back.`},
 		{Name: "publish", Params: []Param{{"message", "table", "topic and payload; qos, retain, mountpoint and properties as in modifiers"}}, Returns: "boolean",
 			Doc: "Publishes a message without calling hooks. Returns false if it was not published: because it exceeds max_message_size, max_packet_size or topic_max_depth, because its tenant has too many commits in progress for a message of QoS 1 or 2, or because that could cause an endless loop: the hook on_offline_message, on_deliver or on_message_acked was called for a message that followed in the same way from another one."},
 		{Name: "ban", Params: []Param{{"ban", "table", "one of client_id, username, network and certificate; optionally mountpoint, duration in seconds and reason"}}, Returns: "boolean",

@@ -295,7 +295,7 @@ func (f *File[T]) load(s *source, force bool) (parsed *T, read bool, err error) 
 	}
 	now := time.Now()
 	age := now.Sub(info.ModTime())
-	f.incomplete = !force && s.info != nil && age >= 0 && age < timeResolution
+	f.incomplete = !force && age >= 0 && age < timeResolution
 	if f.incomplete {
 		return nil, false, s.err
 	}

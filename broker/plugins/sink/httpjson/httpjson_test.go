@@ -95,6 +95,12 @@ func TestStatus(t *testing.T) {
 		status.Store(code)
 		x.Fails(r, want, "you sent Bearer ********")
 	}
+	for code, want := range map[int64]bool{403: true, 409: true, 500: true, 401: false, 429: false, 502: false, 503: false} {
+		status.Store(code)
+		if e, ok := errors.AsType[*target.Error](x.Send(r)); !ok || e.Suspect != want {
+			t.Errorf("%d: got %#v, want Suspect = %t", code, e, want)
+		}
+	}
 	status.Store(400)
 	if e, ok := errors.AsType[*target.Rejection](x.Send(r)); !ok || !e.Ambiguous {
 		t.Errorf("400 from a server that has accepted nothing: got %v", e)

@@ -66,9 +66,11 @@ func (c *Config) Mapping() (_ *Mapping, err error) {
 	for _, f := range slices.Concat(m.fields, m.templates) {
 		switch {
 		case f.Source.has(func(s *Source) bool { return s.kind == fromMatch && group(m.pattern, s.name) < 0 }):
-			return nil, &Error{f.Setting, "the sink has no pattern with the group of " + f.Source.text, "add the group to " + c.Key("pattern")}
+			return nil, &Error{Setting: f.Setting, Text: "the sink has no pattern with the group of " + f.Source.text,
+				Remedy: "add the group to " + c.Key("pattern")}
 		case c.Rows.IsZero() && !c.UsesHook() && f.Source.has((*Source).needsRow):
-			return nil, &Error{f.Setting, "the sink does not split messages into rows", "set " + c.Key("rows") + ", or use payload"}
+			return nil, &Error{Setting: f.Setting, Text: "the sink does not split messages into rows",
+				Remedy: "set " + c.Key("rows") + ", or use payload"}
 		}
 	}
 	return m, nil

@@ -79,6 +79,9 @@ type Error struct {
 	Setting string // the full name of the setting that it concerns
 	Text    string
 	Remedy  string
+	// Suspect is set if some servers also give this answer for one message that they cannot process. If it persists, the sink
+	// treats it as an ambiguous Rejection from time to time.
+	Suspect bool
 }
 
 // Error returns "SETTING: TEXT; REMEDY".

@@ -161,5 +161,8 @@ func (x *Client) Failure(r *Response) *target.Error {
 	case r.Status/100 == 4 && r.Status != http.StatusTooManyRequests && r.Status != http.StatusRequestTimeout:
 		remedy = "check the path and the parameters of the URL, and that the database exists"
 	}
-	return x.config.Errorf(setting, remedy, "%s", x.Describe(r))
+	err := x.config.Errorf(setting, remedy, "%s", x.Describe(r))
+	// An unhandled exception, a firewall that inspects bodies, and a duplicate key.
+	err.Suspect = r.Status == http.StatusInternalServerError || r.Status == http.StatusForbidden || r.Status == http.StatusConflict
+	return err
 }
