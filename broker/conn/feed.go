@@ -214,10 +214,12 @@ func (s *Server) mayReadFeed(ctx context.Context, chain *hook.Chain, q *hook.Sub
 		return hook.Accept
 	case err != nil:
 		v := feedRefusal(err)
-		v.NoFeed = !isForbidden(err)
+		v.Temporary = !isForbidden(err)
 		return v
 	}
-	return s.permitsFilters(ctx, chain, q, filters, sub)
+	v := s.permitsFilters(ctx, chain, q, filters, sub)
+	v.Temporary = v.Temporary && !q.Again // its reader may be open
+	return v
 }
 
 // permitsFilters asks the plugins about each of the filters that a subscription to a feed needs. They may lower its QoS.
@@ -231,6 +233,7 @@ func (s *Server) permitsFilters(ctx context.Context, chain *hook.Chain, q *hook.
 		var mod *hook.SubscribeResult
 		if v, mod = s.askSubscribe(ctx, chain, &one); v.Decision == hook.OK && mod != nil && mod.Topics != nil {
 			v = requireUnchanged(v, []hook.Topic{t}, mod)
+			v.Temporary = v.Decision != hook.OK && len(mod.Topics) > 0 && !mod.Topics[0].Code.IsError() // it is only rewritten
 			if v.Decision == hook.OK {
 				sub.QoS = min(sub.QoS, mod.Topics[0].Subscription.QoS)
 			}

@@ -108,7 +108,7 @@ func (c *Conn) reopenFeed(f *feeding) (FeedReader, hook.Verdict) {
 	}
 	q := &hook.Subscribe{Client: c.info, Again: true}
 	if v := c.srv.permitsFilters(f.ctx, c.listener.Chain(), q, filters, &request.Subscription); v.Decision != hook.OK {
-		if v.Outage == 0 && f.ctx.Err() == nil {
+		if c.srv.IsFinal(&v) && f.ctx.Err() == nil {
 			c.srv.GrantsChanged(c.info.Key) // removes the subscription
 		}
 		return nil, v

@@ -167,6 +167,13 @@ func (x *serverSubscribe) apply(unavailable error, stored chan<- error) (made []
 	if cl.HasBusy() || x.connecting == nil && online != nil && !online.accepted() { // that connection may yet revert its subscriptions
 		return nil, false, errSessionBusy
 	}
+	for i := range x.granted {
+		sub := &x.granted[i].Subscription
+		if old, had := st.Subscription(x.granted[i].Filter); had && x.connecting != nil { // the client may have made it, and relies on it
+			old.QoS, old.Requested, old.ByHook, old.Retained = max(old.QoS, sub.QoS), sub.Requested, sub.ByHook, nil
+			*sub = old
+		}
+	}
 	x.granted = slices.DeleteFunc(x.granted, func(t hook.Topic) bool { return hasSubscription(st, t) })
 	switch {
 	case len(x.granted) == 0:

@@ -49,6 +49,25 @@ func TestAutoSubscribe(t *testing.T) {
 	}
 }
 
+// TestAutoSubscribe_KeepsTheClientsOwn: a client that resumes its session does not repeat its SUBSCRIBE.
+func TestAutoSubscribe_KeepsTheClientsOwn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Set: []string{"auto_subscribe.a=cmd"}})
+		login := packet.Connect{Version: mqtt.V311, ClientID: "d"}
+		c, _ := b.Connect(login)
+		c.Subscribe(mqtt.AtLeastOnce, "cmd")
+		c.Close()
+		c, _ = b.Connect(login)
+		c.Close()
+		synctest.Wait()
+		b.Inject(&mqtt.Message{Topic: "cmd", QoS: mqtt.AtLeastOnce})
+		c, _ = b.Connect(login)
+		if m := c.Take(); m.QoS != mqtt.AtLeastOnce {
+			t.Errorf("got %+v", m)
+		}
+	})
+}
+
 // subscribingHook subscribes each client, and cannot authorize that for the client "unlucky".
 type subscribingHook struct{}
 

@@ -51,9 +51,10 @@ type Verdict struct {
 	ByRules bool
 	// AboveLimit is set by the broker if it refuses a message for a limit of its own. No setting then acknowledges it to a 3.x client.
 	AboveLimit bool
-	// NoFeed is set by the broker if it refuses a filter because the stream or work queue is absent, which may be temporary.
-	NoFeed   bool
-	composed bool // it comes from Answers.Result, whose modifiers are reviewed and recorded already
+	// Temporary is set by the broker if it refuses a subscription to a stream or work queue because of their configuration.
+	// An existing one then keeps its position.
+	Temporary bool
+	composed  bool // it comes from Answers.Result, whose modifiers are reviewed and recorded already
 	// Proof identifies the password that the client authenticated with, if the plugin can later report that
 	// it is no longer valid; otherwise 0. The plugin passwd sets one of the two lowest bits, and users neither. Other plugins leave it 0.
 	Proof uint64

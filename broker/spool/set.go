@@ -221,6 +221,7 @@ func (s *Set) Configure(c *Config) (*Spool, error) {
 	x.note.Store(&note)
 	for _, part := range []*Spool{x, x.dead} {
 		part.fair.Store(c.Fair)
+		part.owners.Store(c.Owners)
 		part.setMountpoint(c.Mountpoint)
 	}
 	x.configure(cmp.Or(c.MaxBytes, DefaultMaxBytes), c.MaxEntries, c.DropOldest)

@@ -28,6 +28,8 @@ type Config struct {
 	// spool were full; see package ledger. With DropOldest, and among the dead letters, the user with the most bytes loses its
 	// oldest entries.
 	Fair bool
+	// Owners stores the owner of each message, without the shares of Fair.
+	Owners bool
 	// MaxEntries, unless it is 0, makes the spool drop new messages while it has that many, without refusing their
 	// publishers. Append and Set.Import return ErrFull then.
 	MaxEntries int64
@@ -67,6 +69,7 @@ type Spool struct {
 	note           atomic.Pointer[func(*mqtt.Message) ([]byte, *ledger.Hold)] // Config.Note
 
 	fair   atomic.Bool // Config.Fair
+	owners atomic.Bool // Config.Owners
 	shares shares
 
 	retries atomic.Int64
@@ -220,7 +223,7 @@ func (s *Spool) notes(burst *packet.Burst, b *store.Batch) (list [][]byte) {
 // appendLocked adds an entry with a number of at least now to b. m gets the stored message. The caller calls
 // chargeLocked after the last one.
 func (s *Spool) appendLocked(now uint64, e Entry, m *mqtt.Message, acked bool, b *store.Batch) {
-	if s.fair.Load() {
+	if s.fair.Load() || s.owners.Load() {
 		*m = *e.Message
 		m.KeepOwner, e.Message = true, m
 	}

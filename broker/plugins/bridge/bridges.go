@@ -265,7 +265,7 @@ const initialSuffix = ".initial"
 
 // spools returns the definitions of the bridge's spools.
 func (b *bridge) spools() []spool.Config {
-	main := spool.Config{Name: b.service(), Mountpoint: b.spec.mountpoint(), Accept: b.accept,
+	main := spool.Config{Name: b.service(), Mountpoint: b.spec.mountpoint(), Accept: b.accept, Owners: b.spec.Version != int(mqtt.V5), // see wouldLoop
 		MaxBytes: int64(b.spec.MaxBytes), MaxEntries: int64(b.spec.Buffered), DropOldest: b.spec.WhenFull == "drop_oldest"}
 	for i := range b.topics {
 		if t := &b.topics[i]; t.Out {

@@ -90,7 +90,7 @@ func newPlugin(t testing.TB, remote string, options ...string) *plugin {
 
 func startWith(t testing.TB, o brokertest.Options, p *plugin) *brokertest.Broker {
 	t.Helper()
-	o.Plugins, o.Set = []broker.Plugin{p}, append(slices.Clone(o.Set), "plugins.bridge=on")
+	o.Plugins, o.Set = append([]broker.Plugin{p}, o.Plugins...), append(slices.Clone(o.Set), "plugins.bridge=on")
 	return brokertest.Start(t, o)
 }
 

@@ -211,14 +211,14 @@ func (r *relay) recordEcho(name string, payload []byte, now time.Time) {
 
 // peerClient returns the client by which the remote broker is connected here. For a bridge that
 // leads back that is its own other end.
-func (b *bridge) peerClient() (mqtt.SessionKey, bool) {
+func (b *bridge) peerClient() (peerClient, bool) {
 	if brokerID := b.peer.Load(); brokerID != nil {
 		if *brokerID == b.set.brokerID {
-			return mqtt.SessionKey{Mountpoint: b.spec.mountpoint(), ClientID: *b.clientID.Load()}, true
+			return peerClient{key: mqtt.SessionKey{Mountpoint: b.spec.mountpoint(), ClientID: *b.clientID.Load()}}, true
 		}
 		return b.set.peerClients.of(*brokerID, b.spec.mountpoint())
 	}
-	return mqtt.SessionKey{}, false
+	return peerClient{}, false
 }
 
 // AuthOnSubscribe implements hook.AuthOnSubscribe. It permits the subscription of queryID without
@@ -241,7 +241,7 @@ func (s *Bridges) OnSubscribe(q *hook.Subscribe) {
 	filter := q.Topics[0].Filter
 	if brokerID, ok := queriedBrokerID(filter); ok {
 		if brokerID != s.brokerID {
-			s.addPeer(strings.Clone(brokerID), peerClient{key: q.Client.Key})
+			s.addPeer(strings.Clone(brokerID), peerClient{key: q.Client.Key, user: q.Client.Principal})
 		}
 		s.host.Send(q.Client.Key, strings.Clone(filter), []byte(s.brokerID))
 	}
@@ -263,7 +263,7 @@ func (r localHooks) AuthOnRegister(context.Context, *hook.Register) (hook.Verdic
 // bridge becomes the publisher. So the message is not sent back.
 func (r localHooks) AuthOnPublish(context.Context, *hook.Publish) (hook.Verdict, *hook.PublishResult) {
 	if peer, ok := r.b.peerClient(); ok {
-		return hook.Accept, &hook.PublishResult{Publisher: &peer}
+		return hook.Accept, &hook.PublishResult{Publisher: &peer.key}
 	}
 	return hook.Accept, nil
 }
@@ -294,5 +294,5 @@ func (b *bridge) wouldLoop(m *mqtt.Message) bool {
 		return false
 	}
 	peer, known := b.peerClient()
-	return known && m.Publisher.ClientID == peer.ClientID || b.isLoopback() && b.set.isLoopClient(m.Publisher)
+	return known && peer.published(m) || b.isLoopback() && b.set.isLoopClient(m.Publisher)
 }

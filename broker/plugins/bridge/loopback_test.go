@@ -5,10 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/lunemq/lunemq/broker/brokertest"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
 	"github.com/lunemq/lunemq/broker/plugins/bridge"
+	"github.com/lunemq/lunemq/broker/store/pebblestore"
 )
 
 // TestBridge_SelfCopies: a bridge to its own broker copies each message to another topic, also
@@ -110,6 +113,28 @@ func TestGreeting_Impostor(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestGreeting_ImpostorOfADevice: a user that greets under a device's client identifier cannot have that device's backlog taken for a loop.
+func TestGreeting_ImpostorOfADevice(t *testing.T) {
+	far, remote := start(t, brokertest.Options{}, nowhere)
+	disk, err := pebblestore.Open("db", pebblestore.Options{FS: vfs.NewMem()}) // unlike memstore, it has only what is encoded
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, p := start(t, brokertest.Options{Store: disk, Plugins: brokertest.AnyUser(), Set: []string{"plugins.any_user=on"}},
+		nowhere, "topic.1=t/* out 1", "mqtt_version=4")
+	login := packet.Connect{Version: mqtt.V311, ClientID: "device", CleanStart: true, HasUsername: true, Username: "device"}
+	c, _ := b.Connect(login)
+	c.Publish(packet.Publish{Topic: "t/a", QoS: 1})
+	c.Send(&packet.Disconnect{})
+	c.Ended()
+	login.Username, login.Bridge = "other", true
+	c, _ = b.Connect(login)
+	c.Subscribe(0, "$lunemq-bridge/"+remote.BrokerID())
+	sub := subscriber(far, "t/#")
+	p.configure(append(p.set, "bridge.tcp.br="+far.Addr)...)
+	sub.Take()
 }
 
 // TestGreeting_OnlyTheAskerIsAnswered: otherwise a SUBSCRIBE would cause a fan-out that nothing paces.

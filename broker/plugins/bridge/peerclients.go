@@ -28,7 +28,15 @@ type peerClients struct {
 // peerClient is a client that says it is the bridge of another broker.
 type peerClient struct {
 	key    mqtt.SessionKey
-	proven bool // it knows the secret from which the ID is derived
+	user   mqtt.Principal // zero = any
+	proven bool           // it knows the secret from which the ID is derived
+}
+
+// published reports whether a message is from this client, or was received for it by a bridge. Another user may have had the same client
+// identifier, and must not lose its messages to a claim.
+func (c peerClient) published(m *mqtt.Message) bool {
+	return m.Publisher.ClientID == c.key.ClientID &&
+		(c.proven || c.user.IsZero() || m.Owner.IsZero() || m.Owner == c.user || m.Owner.Identity().Source == mqtt.SourceBroker)
 }
 
 // brokerIDOf derives a broker's public ID from its secret proof: 96 bits of the SHA-256 hash.
@@ -65,12 +73,12 @@ func (t *peerClients) add(brokerID string, c peerClient) {
 }
 
 // of returns the client of a broker.
-func (t *peerClients) of(brokerID, mountpoint string) (key mqtt.SessionKey, ok bool) {
+func (t *peerClients) of(brokerID, mountpoint string) (peerClient, bool) {
 	brokerID = inMountpoint(brokerID, mountpoint)
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	c, ok := t.byBrokerID[brokerID]
-	return c.key, ok
+	return c, ok
 }
 
 // removeLocked removes a client.

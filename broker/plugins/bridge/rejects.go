@@ -69,7 +69,7 @@ func (q *rejectQueue) messageOf(p *packet.Publish) *mqtt.Message {
 	m := &mqtt.Message{Mountpoint: key.Mountpoint, Topic: strings.Clone(p.Topic), Payload: slices.Clone(p.Payload),
 		Properties: slices.Clone(p.Properties), Publisher: key, QoS: p.QoS, Retain: p.Retain}
 	if peer, ok := q.r.peerClient(); ok { // see localHooks.AuthOnPublish
-		m.Publisher = peer
+		m.Publisher = peer.key
 	}
 	if p.HasMessageExpiry {
 		m.Expires = time.Now().Add(time.Duration(p.MessageExpiry) * time.Second)

@@ -25,6 +25,7 @@ import (
 	"github.com/lunemq/lunemq/broker/limits/tenancy"
 	"github.com/lunemq/lunemq/broker/mqtt"
 	"github.com/lunemq/lunemq/broker/mqtt/packet"
+	"github.com/lunemq/lunemq/broker/plugins/rewrite"
 	"github.com/lunemq/lunemq/broker/store/pebblestore"
 	"github.com/lunemq/lunemq/telemetry/alarm"
 )
@@ -409,6 +410,24 @@ func TestRewrittenFilter(t *testing.T) {
 	publish(t, connect(b, "pub"), "a=1")
 	c := connect(b, "c")
 	subscribe(c, "history", mqtt.UserProperty{Key: offsetProperty, Value: "earliest"})
+	expect(t, c, "a=1")
+}
+
+// TestRewriteRuleSuspends: a rule for the stream's topics costs a persistent reader neither its subscription nor its position.
+func TestRewriteRuleSuspends(t *testing.T) {
+	b := start(t, brokertest.Options{Plugins: []broker.Plugin{rewrite.Plugin()}})
+	persistent := packet.Connect{Version: mqtt.V311, ClientID: "c"}
+	c, _ := b.Connect(persistent)
+	subscribe(c, "$stream/s")
+	c.Close()
+	publish(t, connect(b, "pub"), "a=1")
+	b.Set("plugins.rewrite=on", "rewrite.r.source_topic=a/#", "rewrite.r.dest_topic=b", "rewrite.r.action=subscribe")
+	c, _ = b.Connect(persistent)
+	brokertest.Eventually(t, func() bool { return strings.Contains(b.Admin("explain last client-id=c"), "suspended") })
+	if ack := subscribe(c, "$stream/s"); !ack.Codes[0].IsError() {
+		t.Errorf("got %+v", ack)
+	}
+	b.Set("plugins.rewrite=off")
 	expect(t, c, "a=1")
 }
 
