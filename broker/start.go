@@ -174,6 +174,10 @@ func (b *Broker) openStore(cfg *core.Config, watch *pressure.Watch, alarms *alar
 	if c.Engine == "memory" {
 		b.log.Warn("persistent sessions and retained messages are kept in memory only and are lost when this process exits",
 			"setting", "persistence.engine")
+		if _, err := o.FS.Stat(filepath.Join(cfg.DataDir, datadir.Store)); err == nil {
+			b.log.Warn("data_dir has a store, whose sessions and messages are ignored", "remedy", "remove the setting persistence.engine to use it, "+
+				"or delete it so that they cannot return later")
+		}
 		return memstore.New(), nil
 	}
 	d, err := pebblestore.Open(filepath.Join(cfg.DataDir, datadir.Store), o)

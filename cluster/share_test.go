@@ -582,3 +582,19 @@ func TestShare_MatchedBeforeUnsubscribe(t *testing.T) {
 		scenario.Expect(t, scenario.Reconnect(t, x.Node(2), scenario.Persistent("other")), "late")
 	})
 }
+
+// TestShare_LocalOnlyWithoutLocalMember: a will was accepted earlier, so it goes to another node. An ordinary message does not.
+func TestShare_LocalOnlyWithoutLocalMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := clustertest.Start(t, 2, "shared_subscription_policy=local_only")
+		member, _ := x.Node(2).Connect(scenario.Persistent("member"))
+		member.Subscribe(mqtt.AtLeastOnce, "$share/g/#")
+		scenario.Converge(x)
+		pub, _ := x.Node(1).Connect(packet.Connect{ClientID: "pub", CleanStart: true, Will: &packet.Will{Topic: "will", QoS: 1}})
+		pub.Publish(packet.Publish{Topic: "ordinary", QoS: 1})
+		pub.Close()
+		if got := member.Take().Topic; got != "will" {
+			t.Errorf("got %s", got)
+		}
+	})
+}

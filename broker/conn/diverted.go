@@ -15,13 +15,7 @@ import (
 // to TOPIC.
 
 // diverted reports whether m goes to a tap instead of subscribers.
-func (s *Server) diverted(m *mqtt.Message) bool {
-	if !special(m) {
-		return false
-	}
-	_, _, is := s.Router.SplitDiverted(m.Topic)
-	return is
-}
+func (s *Server) diverted(m *mqtt.Message) bool { return special(m) && s.Router.Diverts(m) }
 
 // asDelivered returns m, or for a diverted message a copy with its final topic.
 func (s *Server) asDelivered(m *mqtt.Message) *mqtt.Message {

@@ -319,7 +319,7 @@ func (in *reader) addSubscriptions(began time.Time, asked, topics []hook.Topic, 
 
 // IsFinal reports whether a refusal also ends an existing subscription or will. Otherwise its cause may be temporary.
 func (s *Server) IsFinal(refusal *hook.Verdict) bool {
-	return refusal.Outage == 0 && !refusal.Temporary && !s.Admission.Blank()
+	return refusal.Outage == 0 && !refusal.Temporary && !(refusal.NoPlugin && s.Admission.Blank())
 }
 
 // addSubscription makes one subscription. Called with the lock held.

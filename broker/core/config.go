@@ -36,7 +36,7 @@ type Config struct {
 	Sessions struct {
 		_ struct{} `doc:"Sessions and queues"`
 		session.Config
-		SharePolicy   string                           `key:"shared_subscription_policy" default:"prefer_local" enum:"prefer_local,random,local_only,prefer_online_before_local" reload:"live" doc:"Selects the member of a shared subscription that receives a message. Connected members are preferred. They are chosen round-robin, or at random with the value random."`
+		SharePolicy   string                           `key:"shared_subscription_policy" default:"prefer_local" enum:"prefer_local,random,local_only,prefer_online_before_local" reload:"live" doc:"Selects the member of a shared subscription that receives a message. Connected members are preferred. They are chosen round-robin, or at random with the value random. With local_only, a group without a member on the publisher's node gets only its wills and delayed messages."`
 		ShareStrategy string                           `key:"shared_subscription_strategy" default:"round_robin" enum:"round_robin,hash_clientid,hash_topic,sticky" reload:"live" doc:"Which messages of a shared subscription go to the same member. round_robin: none, shared_subscription_policy decides. hash_clientid: those of one publisher. hash_topic: those of one topic. sticky: like hash_clientid, but a connected publisher keeps its member when others join. Set the same value on all nodes."`
 		ShareGroups   map[string]ShareGroup            `key:"shared_subscription_group.NAME" reload:"live" doc:"Settings of the shared subscriptions $share/NAME/..., in all mountpoints."`
 		AutoSubscribe map[string]conn.AutoSubscription `key:"auto_subscribe.NAME" reload:"new sessions" doc:"A subscription that the broker makes for clients when they connect."`

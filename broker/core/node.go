@@ -494,7 +494,7 @@ func (n *Node) tapLocked() error {
 			if err != nil {
 				return err
 			}
-			taps = append(taps, router.Tap{Prefix: c.Prefix, To: s})
+			taps = append(taps, router.Tap{Prefix: c.Prefix, Closed: c.Closed, To: s})
 		}
 	}
 	if n.services.reloads > 0 && n.fed != nil {

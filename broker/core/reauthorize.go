@@ -45,7 +45,8 @@ func (b *Broker) reauthorize(ctx context.Context, username string, c *registry.C
 		if offline || client.Username != username { // otherwise plugins may know the connection
 			client = identity(&info, username)
 		}
-		needsLogin := offline && b.Server.ChainOf(client).HasRulesOfLogins() // the next connection asks about what has lapsed
+		// The next connection asks about what has lapsed, which nothing does in the session of an earlier version.
+		needsLogin := offline && info.Principal.Identity().Source != mqtt.SourceUnknown && b.Server.ChainOf(client).HasRulesOfLogins()
 		x, err = b.reauthorizeAs(ctx, c, &info, client, func(sent string, sub mqtt.Subscription) bool {
 			return about == nil || about(client, conn.AsRequested(sent, sub).Filter) && (!needsLogin || b.Server.Denied(client, sent, sub))
 		})
@@ -198,8 +199,10 @@ func (b *Broker) reauthorizeAs(ctx context.Context, c *registry.Client, info *re
 		if err = ctx.Err(); err != nil {
 			break // the verdict may be the result of the cancellation
 		}
-		if now == nil && why.NoPlugin && info.Client == nil && client.Listener == nil && b.permitsVersion5(ctx, info, client.Username, sent, sub) {
-			continue // its next connection shows the version
+		if now == nil && why.NoPlugin && info.Client == nil && client.Listener == nil {
+			if v := b.askAsVersion5(ctx, info, client.Username, sent, sub); v.Decision == hook.OK || !b.Server.IsFinal(&v) {
+				now, why = &sub, v
+			}
 		}
 		x.undecided = x.undecided || why.Decision != hook.OK && !b.Server.IsFinal(&why)
 		if now != nil {
@@ -248,15 +251,18 @@ func identity(info *registry.Info, username string) *hook.Client {
 	return client
 }
 
-// permitsVersion5 reports whether the hooks for MQTT 5.0 may permit a subscription. A restored session does not say which version its client has.
-func (b *Broker) permitsVersion5(ctx context.Context, info *registry.Info, username, sent string, sub mqtt.Subscription) bool {
+// askAsVersion5 returns the verdict of the hooks for MQTT 5.0 on a subscription. A restored session does not say which version its client has.
+func (b *Broker) askAsVersion5(ctx context.Context, info *registry.Info, username, sent string, sub mqtt.Subscription) hook.Verdict {
 	client := identity(info, username)
 	client.Version = mqtt.V5
 	if !b.Server.ChainOf(client).GrantsByHook() {
-		return false
+		return hook.Refuse
 	}
-	now, _ := b.checkSubscription(ctx, client, sent, sub)
-	return now != nil
+	now, v := b.checkSubscription(ctx, client, sent, sub)
+	if now == nil {
+		return hook.Refuse
+	}
+	return v
 }
 
 // stillAdded returns a function that reports whether plugins add a filter to one of the requests of a session. After the
@@ -748,9 +754,12 @@ func (b *Broker) reauthorizeWill(ctx context.Context, c *registry.Client, info *
 		b.Log.Info("will removed: the client may no longer publish it", "client_id", key.ClientID, "mountpoint", key.Mountpoint, "topic", asked.Topic, "reason", v.Reason)
 		b.recordRevocation(client, "publish", asked.Topic, "will removed", v)
 		c.RefuseWill(w)
-	} else if p := w.Message.Permit; v.Decision == hook.OK && p != nil {
+	} else if p := w.Message.Permit; p != nil {
 		renewed := *p
-		renewed.ByRules, renewed.Grants = v.ByRules, info.Grants.Encode()
+		renewed.Grants = info.Grants.Encode()
+		if v.Decision == hook.OK { // otherwise the rules decide when it is due, if they had permitted it
+			renewed.ByRules = v.ByRules
+		}
 		if renewed != *p {
 			c.RegrantWill(w, &renewed)
 		}

@@ -201,7 +201,14 @@ func (s *startup) load() error {
 	})
 	var inner error
 	list, bytes, passed := <-spare, 0, 0
+	warnOfCluster := sync.OnceFunc(func() {
+		s.broker.Log.Warn("the store has queues for other nodes of a cluster, and a standalone broker does not deliver their messages",
+			"remedy", "restore the cluster settings; to run it on its own, use lunemq-admin cluster leave first")
+	})
 	err := s.broker.Store.Load(func(rec *store.Session, queue store.QueueReader) bool {
+		if store.IsHandoffQueue(rec.Key) && s.broker.Registry.Coordinator == nil {
+			_, _ = queue(func(store.Entry) bool { warnOfCluster(); return false }) // only for the warning
+		}
 		if inner = s.cause(); inner != nil || rec.Key.Mountpoint == store.InternalMountpoint || !s.beginLoading(rec.Key) {
 			return inner == nil
 		}

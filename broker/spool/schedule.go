@@ -27,6 +27,8 @@ type ScheduleConfig struct {
 	// Prefix begins with "$" and ends with "/". A message that is published on the node to PREFIX ARGUMENT/TOPIC is
 	// stored for TOPIC. With "" the schedule takes no new messages.
 	Prefix string
+	// Closed makes the schedule take only the wills that were accepted while it was open.
+	Closed bool
 	// Due returns the time at which a message is due, before the year 2106. Its error is shown to the publisher. It is
 	// called concurrently and must not block. Whether it fails must depend only on the argument.
 	Due func(now time.Time, argument string) (time.Time, error)

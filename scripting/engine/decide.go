@@ -87,7 +87,8 @@ func (st stage) ask(ctx context.Context, q *question, fill func(*schema.Values),
 			return v
 		}
 	}
-	if v = e.explainNext(k, q.record); k.authorizes() {
+	v = e.explainNext(k, q.record)
+	if k.authorizes() {
 		v.Outage = outage // a refusal then ends no existing subscription or will
 	}
 	return v

@@ -117,21 +117,24 @@ func TestReview_HookForVersion5(t *testing.T) {
 	st := memstore.New()
 	var b store.Batch
 	b.AddSession(&store.Session{Key: mqtt.SessionKey{ClientID: "c"}, Expiry: store.Forever, Offline: time.Now(),
-		Subscriptions: []mqtt.Subscription{{Filter: "a"}, {Filter: "b"}}})
+		Subscriptions: []mqtt.Subscription{{Filter: "a"}, {Filter: "b"}, {Filter: "fails"}}})
 	st.Commit(&b, func(error) {})
 	x := brokertest.Start(t, brokertest.Options{Store: st, ACL: "topic other", Set: []string{"plugins.v5=on"},
 		Plugins: []broker.Plugin{brokertest.Hooks("v5", onlyVersion5{})}})
-	if got := x.Admin("session reauthorize username= client-id=c"); x.Router.Subscriptions() != 1 {
+	if got := x.Admin("session reauthorize username=u client-id=c"); x.Router.Subscriptions() != 2 || !strings.Contains(got, "has failed") {
 		t.Errorf("%d subscriptions: %s", x.Router.Subscriptions(), got)
 	}
 }
 
-// onlyVersion5 permits the filter "a" to clients of MQTT 5.0.
+// onlyVersion5 permits the filter "a" to clients of MQTT 5.0, and fails for their filter "fails".
 type onlyVersion5 struct{}
 
 func (onlyVersion5) AuthOnSubscribe(_ context.Context, q *hook.Subscribe) (hook.Verdict, *hook.SubscribeResult) {
 	if q.Client.Version == mqtt.V5 && q.Topics[0].Filter == "a" {
 		return hook.Accept, nil
+	}
+	if q.Client.Version == mqtt.V5 && q.Topics[0].Filter == "fails" {
+		return hook.Verdict{Decision: hook.Deny, Outage: hook.PluginOutage}, nil
 	}
 	return hook.Verdict{}, nil
 }

@@ -535,13 +535,13 @@ function auth_cache.match_subscribe(mountpoint, client_id, topic, qos) end
 ---@class lunemq.lib.vmq_api
 vmq_api = {}
 
----Disconnects a client. Returns \"ok\" or \"not_found\".
+---Disconnects a client of this machine; lunemq-admin session disconnect also reaches the others. Returns "ok" or "not_found".
 ---@param subscriber_id table mountpoint and client_id
 ---@param options? table do_cleanup = true also deletes the session
 ---@return string
 function vmq_api.disconnect_by_subscriber_id(subscriber_id, options) end
 
----Authorizes each subscription of a client again in the background, removes those that are refused, and returns "ok". If the client has rules in auth_cache, they decide: insert the new ones first. While a hook fails, the client's messages are held back.
+---Authorizes each subscription of a client of this machine again in the background, removes those that are refused, and returns "ok". If the client has rules in auth_cache, they decide: insert the new ones first. While a hook fails, the client's messages are held back.
 ---@param username? string arguments passed to auth_on_subscribe
 ---@param subscriber_id table mountpoint and client_id
 ---@param options? table not used

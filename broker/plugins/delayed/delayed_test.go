@@ -218,6 +218,18 @@ func TestLimitIsSharedFairlyAndSurvivesARestart(t *testing.T) {
 	})
 }
 
+func TestWillOutlastsTheSetting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, brokertest.Options{})
+		sub := connect(b, "sub")
+		sub.Subscribe(mqtt.AtLeastOnce, "#")
+		c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true, Will: &packet.Will{Topic: prefix + "5/status", Payload: []byte("gone"), QoS: 1}})
+		b.Set("delayed.enabled=off")
+		c.Close()
+		expect(t, sub, "status=gone", time.Now().Add(5*time.Second))
+	})
+}
+
 func TestAFullSinkLosesNoDelayedMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sink := broker.Service{Spools: []spool.Config{{Name: "sink", Filters: []string{"#"}, MaxBytes: 1}}}

@@ -83,10 +83,7 @@ func (p *plugin) Reload(context.Context) error {
 	if *c == p.config {
 		return nil
 	}
-	schedule := spool.ScheduleConfig{Name: name, MaxBytes: int64(c.MaxBytes), Due: dueTime, CheckDelay: c.checkDelay}
-	if c.Enabled {
-		schedule.Prefix = prefix
-	}
+	schedule := spool.ScheduleConfig{Name: name, MaxBytes: int64(c.MaxBytes), Prefix: prefix, Closed: !c.Enabled, Due: dueTime, CheckDelay: c.checkDelay}
 	if err := p.host.SetService(name, broker.Service{Schedules: []spool.ScheduleConfig{schedule}, Run: p.run}); err != nil {
 		return err
 	}

@@ -243,11 +243,16 @@ func (r *Router) member(m *mqtt.Message, g *subtrie.Group[Subscriber], b *Batch)
 			return owner.to, true
 		}
 	}
-	x, top := r.choose(search{policy: b.policyOr(r), m: m}, g)
+	policy := b.policyOr(r)
+	x, top := r.choose(search{policy: policy, m: m}, g)
+	if top == noMember && policy == LocalOnly && b.unchecked { // it was accepted earlier, and a node that has failed over has no clients
+		policy = PreferLocal
+		x, top = r.choose(search{policy: policy, m: m}, g)
+	}
 	if top == noMember {
 		return x, false
 	}
-	return r.permittedMember(m, g, x, nil, firstHop(b.policyOr(r))), true
+	return r.permittedMember(m, g, x, nil, firstHop(policy)), true
 }
 
 // shared returns the delivery for the chosen member.

@@ -23,6 +23,8 @@ type Tap struct {
 	// whose topic name begins with it go to To and nowhere else. Their names have the form PREFIX ARGUMENT/TOPIC, see
 	// SplitDiverted.
 	Prefix string
+	// Closed limits a tap with a Prefix to the wills that were accepted for it. Other names with the prefix are ordinary ones.
+	Closed bool
 	To     Recorder
 	// Observe is used instead of To by a tap with Filters that stores nothing. It is called concurrently for each message
 	// that is routed, and must not block or keep its arguments.
@@ -119,10 +121,18 @@ func (t *tapTable) diverter(name string) *Tap {
 	return nil
 }
 
+// takes reports whether a tap, which may be nil, diverts a message that has its prefix.
+func (x *Tap) takes(m *mqtt.Message) bool {
+	return x != nil && (!x.Closed || m.Permit != nil && !strings.HasPrefix(m.Permit.Request.Topic, x.Prefix))
+}
+
+// Diverts reports whether m goes to a tap with a Prefix, and nowhere else.
+func (r *Router) Diverts(m *mqtt.Message) bool { return r.taps.Load().diverter(m.Topic).takes(m) }
+
 // match returns the taps that get m. The result is valid until the next call.
 func (t *tapTable) match(m *mqtt.Message, b *Batch) (list []subtrie.Match[*Tap], diverted bool) {
 	b.tapped.Reset()
-	if x := t.diverter(m.Topic); x != nil {
+	if x := t.diverter(m.Topic); x.takes(m) {
 		b.tapped.Plain = append(b.tapped.Plain, subtrie.Match[*Tap]{Subscriber: x})
 		return b.tapped.Plain, true
 	}
@@ -240,7 +250,7 @@ func (r *Router) Recorders(m *mqtt.Message) (names []string, diverted bool) {
 // that the message is meant for. target is "" if it is missing, and ok is false for other names.
 func (r *Router) SplitDiverted(name string) (head, target string, ok bool) {
 	x := r.taps.Load().diverter(name)
-	if x == nil {
+	if x == nil || x.Closed {
 		return "", "", false
 	}
 	_, target, _ = strings.Cut(name[len(x.Prefix):], "/")

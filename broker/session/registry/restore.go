@@ -85,6 +85,9 @@ func Read(rec *store.Session, read store.QueueReader, limits queue.Limits, budge
 func (k StoredQueue) withEntries(rec *store.Session, read store.QueueReader, limits queue.Limits, budget *Budget, loads bool) (StoredQueue, error) {
 	waiting, bytes, blank := 0, 0, session.Blank(rec.Key.Mountpoint)
 	_, err := read(func(e store.Entry) bool {
+		if e.PacketID == 0 && e.Delivery.QoS == mqtt.ExactlyOnce { // it was not sent, so the queue was lifo if a later one was
+			k.sentBelow = min(k.sentBelow, e.Number)
+		}
 		size, sent := e.Message.Size(), e.Number < k.sentBelow
 		switch {
 		case e.PacketID != 0 || sent && e.Delivery.QoS == mqtt.AtLeastOnce:

@@ -137,3 +137,20 @@ func TestRead_SpentBudget(t *testing.T) {
 		t.Errorf("%d queues were read", reads)
 	}
 }
+
+// TestRead_AfterLIFO: a session that was lifo when the broker crashed has sent its newest message first.
+func TestRead_AfterLIFO(t *testing.T) {
+	read := func(f func(store.Entry) bool) ([]uint16, error) {
+		for i, qos := range []mqtt.QoS{2, 1, 1} {
+			e := store.Entry{Queued: mqtt.Queued{Number: uint64(i + 1), Message: &mqtt.Message{Topic: "a"}, Delivery: mqtt.Delivery{QoS: qos}}, PacketID: uint16(i / 2)}
+			if !f(e) {
+				break
+			}
+		}
+		return nil, nil
+	}
+	k, err := Read(&store.Session{Queue: &store.Summary{Messages: 3, Last: 3, Sent: 3}}, read, queue.Limits{}, nil)
+	if err != nil || len(k.Entries) != 1 || k.Entries[0].Number != 3 || k.More != 2 {
+		t.Errorf("got %+v, %v", k, err)
+	}
+}
