@@ -161,6 +161,8 @@ func (h *Host) NewRequest(ctx context.Context, o RequestOptions) (*Request, erro
 	if o.Hooks != nil {
 		chain := hook.NewChain([]hook.Plugin{{Name: h.plugin.Name(), Hooks: o.Hooks(c.Chain())}}, nil)
 		settings.Chain = func() *hook.Chain { return chain }
+	} else if !o.Proven && c.Listeners.BindClientIDs(o.Mountpoint) { // ACL patterns with %c rely on it
+		settings.ClientIDs.FromUsername, settings.Info.UsernameAsID = true, true
 	}
 	return conn.NewLocal(c.Server, settings, &hook.Client{Peer: o.From, Proven: o.Proven}), nil
 }

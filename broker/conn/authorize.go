@@ -215,12 +215,13 @@ func (s *Server) checkAccepted(d *Listener, c *hook.Client, v hook.Verdict,
 		if expired(mod.Expires) {
 			return expiredVerdict(v, mod.Expires), nil
 		}
-		if d.ClientIDs.FromUsername && mod.Key == nil && mod.Username != nil && *mod.Username != "" {
+		set(&accepted.Key, mod.Key)
+		if d.ClientIDs.FromUsername && accepted.Key.ClientID == c.Key.ClientID && mod.Username != nil && *mod.Username != "" {
+			accepted.Key.ClientID = *mod.Username
 			own := *mod // a plugin may return the same modifiers for several clients
-			own.Key = &mqtt.SessionKey{Mountpoint: c.Key.Mountpoint, ClientID: *mod.Username}
+			own.Key = new(accepted.Key)
 			mod = &own
 		}
-		set(&accepted.Key, mod.Key)
 		set(&accepted.Username, mod.Username)
 		accepted.HasUser = c.HasUser || mod.Username != nil
 		if mod.Key != nil && !d.InProcess && s.IsReserved(accepted.Key) {

@@ -66,7 +66,7 @@ func (in *reader) authenticateClient(now time.Time, p *packet.Connect) {
 	blocks = blocks || p.Will != nil && in.chain.BlocksPublish(in.conn.srv.hookTopic(p.Will.Topic), len(p.Will.Payload))
 	var login LoginAttempt
 	if p.HasPassword {
-		login = in.conn.srv.BeginLogin(now, Login(in.conn.info, p.Username, string(p.Password)))
+		login = in.conn.srv.BeginLogin(now, Login(in.conn.info, p.AuthMethod, p.Username, string(p.Password)))
 	}
 	in.afterBackoff(now, login, blocks, func(now time.Time) { in.callAuthOnRegister(now, p, login) })
 }
@@ -347,8 +347,8 @@ func (in *reader) handleAuth(now time.Time, p *packet.Auth) {
 // the step must wait. continued is set for AUTH, as opposed to CONNECT.
 func (in *reader) authStep(now time.Time, method string, data []byte, again, continued bool) {
 	a := &hook.Auth{Client: in.conn.info, Method: method, Data: data, Again: again, State: in.conn.takeAuthState(), Record: in.conn.recorder("")}
-	x := Login(in.conn.info, in.conn.info.Username, string(data))
-	x.ClientID += "\x00" + method // keeps these steps apart from the client's password
+	x := Login(in.conn.info, method, in.conn.info.Username, string(data))
+	x.ClientID += "\x00" // keeps these steps apart from the client's password
 	x.Continued = continued
 	login := in.conn.srv.BeginLogin(now, x)
 	check := func(now time.Time) { in.callOnAuth(now, a, login) }

@@ -179,14 +179,18 @@ func (c *Local) Login(ctx context.Context, as Credentials) error {
 		return err
 	}
 	info := c.info
-	info.Key = mqtt.SessionKey{Mountpoint: c.listener.Mountpoint, ClientID: p.ClientID}
 	info.Username, info.HasUser = p.Username, p.HasUsername
+	chosen := c.listener.ClientIDs.choose(p, info)
+	info.Key = mqtt.SessionKey{Mountpoint: c.listener.Mountpoint, ClientID: p.ClientID}
+	if chosen.Decision != hook.OK {
+		return c.refuseLogin(chosen)
+	}
 	if v := c.srv.MayConnect(c.listener, info); v.Decision != hook.OK {
 		return c.refuseLogin(v)
 	}
 	var login LoginAttempt
 	if p.HasPassword && !info.Proven {
-		login = c.srv.BeginLogin(time.Now(), Login(info, as.Username, as.Password))
+		login = c.srv.BeginLogin(time.Now(), Login(info, "", as.Username, as.Password))
 	}
 	gone := func() bool { return ctx.Err() != nil }
 	if !login.Wait(gone) {

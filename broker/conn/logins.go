@@ -394,10 +394,14 @@ func (c *Conn) releaseSlot() {
 	}
 }
 
-// Login returns an attempt of a client to log in.
-func Login(who *hook.Client, username, password string) backoff.Login {
+// Login returns an attempt of a client to log in. method is that of enhanced authentication, or "".
+func Login(who *hook.Client, method, username, password string) backoff.Login {
+	via := backoff.Via{Listener: who.Through().Name, Method: method, Proven: who.Proven}
+	if cert := who.Through().Cert; cert != nil {
+		via.Certificate = string(cert.Signature)
+	}
 	return backoff.Login{From: who.Peer.Addr(), Mountpoint: who.Key.Mountpoint, ClientID: who.Key.ClientID, Username: username,
-		Password: password}
+		Password: password, Via: via}
 }
 
 // LoginAttempt is a check of a client's secret under the limits on guessing. The zero value is for a

@@ -219,7 +219,8 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 	d.spec.Limits, d.spec.Mountpoint = ls.limits, string(c.Mountpoint)
 	var open atomic.Pointer[listener.Listener] // connections may arrive before d.listener is set
 	settings := &conn.Listener{
-		Info:       hook.ListenerInfo{Name: spec.Name, Type: spec.Type, Mountpoint: string(c.Mountpoint), Forward: c.Forward, Chain: &d.chain},
+		Info: hook.ListenerInfo{Name: spec.Name, Type: spec.Type, Mountpoint: string(c.Mountpoint), Forward: c.Forward, Chain: &d.chain,
+			UsernameAsID: c.UsernameAsID},
 		Mountpoint: string(c.Mountpoint), Versions: c.Versions, Lifetime: c.Lifetime,
 		Chain:         d.chain.Load,
 		TLS:           spec.TLS != nil,

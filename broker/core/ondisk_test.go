@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"sync/atomic"
@@ -263,4 +264,40 @@ func TestShared_OfflineMemberWithRoom(t *testing.T) {
 	for range 10 {
 		c.Take()
 	}
+}
+
+// flakyReads fails the next reads of queues.
+type flakyReads struct {
+	store.Store
+	left atomic.Int32
+}
+
+func (s *flakyReads) Queue(key mqtt.SessionKey, after uint64, f func(store.Entry) bool) ([]uint16, error) {
+	if s.left.Add(-1) >= 0 {
+		return nil, errors.New("input/output error")
+	}
+	return s.Store.Queue(key, after, f)
+}
+
+// TestOnDisk_ShareGroupReadFails: the backlog of a member that ends is kept until it can be read.
+func TestOnDisk_ShareGroupReadFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &flakyReads{Store: memstore.New()}
+		b := brokertest.Start(t, brokertest.Options{Network: brokertest.Pipes(), Store: disk})
+		first, _ := b.Connect(persistentConnect("first"))
+		first.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		first.Close()
+		synctest.Wait()
+		b.Inject(&mqtt.Message{Topic: "a", QoS: mqtt.AtLeastOnce})
+		synctest.Wait()
+		b.Registry.SpillAll()
+		second, _ := b.Connect(persistentConnect("second"))
+		disk.left.Store(1 << 20)
+		second.Subscribe(mqtt.AtLeastOnce, "$share/g/a")
+		synctest.Wait()
+		b.Connect(packet.Connect{ClientID: "first", CleanStart: true})
+		second.Silent(3 * time.Second)
+		disk.left.Store(0)
+		second.Take()
+	})
 }

@@ -153,8 +153,10 @@ type ListenerInfo struct {
 	Mountpoint string
 	Addr       netip.AddrPort
 	Forward    bool // forward_connection_opts
-	Cert       *x509.Certificate
-	CertBytes  int // memory of Cert; 0 in a broker without tenants
+	// UsernameAsID is use_username_as_clientid. A plugin that changes the user name changes the client identifier too.
+	UsernameAsID bool
+	Cert         *x509.Certificate
+	CertBytes    int // memory of Cert; 0 in a broker without tenants
 	// HandshakeBytes is the memory that the connection keeps of a TLS handshake that was large or had certificates; 0 in a broker without tenants.
 	HandshakeBytes int
 	// CertFingerprint stands in for Cert when the connection is gone, see Client.Fingerprint.

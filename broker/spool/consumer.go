@@ -178,6 +178,21 @@ func (c *Consumer) Reject(e Entry, reason string) {
 	c.settle(settlement{mark: stored, letter: &e})
 }
 
+// LetterFits reports whether Reject would displace no other dead letter. A caller that rejects entries in bulk should wait otherwise.
+func (c *Consumer) LetterFits(e Entry, reason string) bool {
+	c.mu.Lock()
+	var used int64
+	for _, x := range c.settled { // first, so that a concurrent commit counts twice rather than not at all
+		if x.letter != nil {
+			used += x.letter.size()
+		}
+	}
+	c.mu.Unlock()
+	dead := c.spool.dead.Stats()
+	used += dead.Bytes
+	return used == 0 || used+e.size()+int64(len(reason)) <= dead.MaxBytes
+}
+
 func (c *Consumer) settle(x settlement) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

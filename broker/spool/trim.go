@@ -117,10 +117,10 @@ func (s *Spool) remove(through uint64, list []mark, b *store.Batch) error {
 	s.mu.Lock()
 	known := through == 0 && len(list) == 0 && (s.shares.oldestOwned || !s.fair.Load()) // a checkpoint alone changes nothing
 	s.mu.Unlock()
-	if known {
-		return nil
+	if !known {
+		_ = s.findOldest() // the entries are removed, and the caller must count them; the next read reports the error
 	}
-	return s.findOldest()
+	return nil
 }
 
 // commitRemoval commits b, which removes the entries of list, with the new totals. Afterwards there is no entry up to

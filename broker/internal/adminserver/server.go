@@ -108,12 +108,8 @@ func bounded(limits listener.RequestLimits, h http.Handler) http.Handler {
 // modules returns the modules that an HTTP listener serves: those of its own list, otherwise those
 // of http_modules.
 func modules(all *listener.Config, h listener.HTTP) web.Modules {
-	names := h.Modules
-	if len(names) == 0 {
-		names = all.HTTPModules
-	}
 	served := web.Modules{}
-	for _, name := range names {
+	for _, name := range all.ModulesOf(&h) {
 		if m, ok := web.ModuleByName(name); ok {
 			served[m] = web.DefaultMode(m)
 		}

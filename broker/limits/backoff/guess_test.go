@@ -81,6 +81,20 @@ func TestLogins_SharedPassword(t *testing.T) {
 	}
 }
 
+// A login that something else than its password may have got accepted earns no pass for that password.
+func TestLogins_PassNeedsTheSameWay(t *testing.T) {
+	for _, via := range []Via{{Method: "JWT"}, {Listener: "ssl.devices"}, {Certificate: "x"}, {Proven: true}} {
+		var l Logins
+		now, x := time.Unix(1000, 0), login("c", "admin", "guess")
+		other := x
+		other.Via = via
+		l.Begin(now, other).End(now, Right)
+		if l.Begin(now, other).paced || !l.Begin(now, x).paced {
+			t.Errorf("%+v: the pass is not for that way alone", via)
+		}
+	}
+}
+
 // Checks in progress and abandoned ones use up the budget; right passwords give it back.
 func TestLogins_Budget(t *testing.T) {
 	for result, want := range map[Result]int{Right: 1000, Undecided: 1000, Abandoned: budget} {

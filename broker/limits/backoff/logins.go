@@ -16,6 +16,14 @@ type Login struct {
 	Password   string
 	// Continued marks a later step of a challenge-response exchange. Only the first step is delayed.
 	Continued bool
+	Via       Via
+}
+
+// Via is what may get a client accepted whatever its password is. A pass is valid only with the same Via, or a client could get one for
+// each guess.
+type Via struct {
+	Listener, Method, Certificate string
+	Proven                        bool // the listener has proven the user name
 }
 
 // Logins slows down guessing in three ways, and refuses no login.
@@ -112,7 +120,7 @@ func (l *Logins) Begin(now time.Time, x Login) *Attempt {
 		a.user = digest(with{digest(x.Mountpoint), x.Username})
 	}
 	a.pair = digest(with{digest(with{digest(a.from), x.Mountpoint}), x.Username})
-	a.client, a.text = digest(with{a.pair, x.ClientID}), digest(with{a.pair, x.Password})
+	a.client, a.text = digest(with{a.pair ^ digest(x.Via), x.ClientID}), digest(with{a.pair, x.Password})
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if x.Continued {

@@ -175,6 +175,16 @@ func TestHTTPPublish_ClientIdentifier(t *testing.T) {
 	door.Take()
 }
 
+// TestHTTPPublish_UsernameAsClientID: a request cannot choose an identifier if no MQTT client can.
+func TestHTTPPublish_UsernameAsClientID(t *testing.T) {
+	b := brokertest.Start(t, aliceAndMallory(t, "pattern clients/%c\n", "listener.tcp.default.use_username_as_clientid=on"))
+	for name, want := range map[string]int{"alice": 403, "mallory": 200} {
+		if w := b.Post("/?user=mallory&password=pw&client_id=alice&topic=clients/"+name, "x"); w.Code != want {
+			t.Errorf("%s: got %d %s", name, w.Code, w.Body)
+		}
+	}
+}
+
 // counted is a body that counts what is read of it.
 type counted struct {
 	io.Reader

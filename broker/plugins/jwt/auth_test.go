@@ -1,6 +1,7 @@
 package jwt
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -421,4 +422,18 @@ func TestMountpoint_KeysOfAnotherTenantAreNotTried(t *testing.T) {
 	explains(t, b, forged, "signature is invalid")
 	b.Tenants.Update(map[string]*tenancy.Limits{"beta": new(tenancy.NoLimits())})
 	explains(t, b, forged, "refused", "jwt.a.mountpoint is another one")
+}
+
+// TestUsernameAsClientID: the identifier is the user of the token, and not the name that the client has sent.
+func TestUsernameAsClientID(t *testing.T) {
+	for _, mountpoint := range []string{"", "acme"} {
+		b := start(t, "jwt.a.secret="+secret, "jwt.a.mountpoint="+cmp.Or(mountpoint, "off"), "listener.tcp.default.use_username_as_clientid=on")
+		c, _ := b.Connect(withPassword(valid(`"acl":{"pub":["devices/${clientid}"]}`)))
+		if got := permissions(c, "pub devices/admin, pub devices/ann"); got != "pub devices/ann" {
+			t.Errorf("mountpoint %q: it may %s", mountpoint, got)
+		}
+		if b.Registry.Get(mqtt.SessionKey{Mountpoint: mountpoint, ClientID: "ann"}) == nil {
+			t.Errorf("mountpoint %q: it has another client identifier", mountpoint)
+		}
+	}
 }

@@ -149,6 +149,9 @@ func (p *provider) accept(now time.Time, t *token, c *hook.Client) (*login, *ref
 			return nil, p.refuse(name.setting, err)
 		}
 	}
+	if p.ClientID == "" && c.Through().UsernameAsID && l.username != c.Username { // the identifier is a name that nothing has checked
+		l.key.ClientID = l.username
+	}
 	if p.Mountpoint == "off" { // as for a listener
 		l.key.Mountpoint = ""
 	}

@@ -72,7 +72,7 @@ func (p *plugin) Metrics() []metric.Definition {
 		{Name: "webhook_cancelled", OID: "12.4", Unit: "requests", Instrument: &m.endpoints, Table: &table, Field: "Cancelled", Column: 9,
 			Help: "Requests cancelled because their client had disconnected."},
 		{Name: "webhook_dropped", OID: "12.5", Unit: "notifications", Instrument: &m.endpoints, Table: &table, Field: "Dropped", Column: 10,
-			Help: "Notifications dropped because the queue of an endpoint exceeded webhooks.max_waiting or 64 MB."},
+			Help: "Notifications dropped because the queue of an endpoint exceeded webhooks.max_waiting or 64 MB, or because they failed."},
 		{Name: "webhook_waiting", OID: "12.6", Unit: "notifications", Instrument: &m.endpoints, Table: &table, Field: "Waiting", Column: 11, Kind: metric.KindGauge,
 			Help: "Notifications queued for an endpoint."},
 		{Name: "webhook_bytes_sent", OID: "12.7", Unit: "bytes", Instrument: &m.endpoints, Table: &table, Field: "BytesSent", Column: 12,

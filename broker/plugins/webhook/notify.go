@@ -53,6 +53,9 @@ func (h *Hooks) notifyHolding(key mqtt.SessionKey, name string, m *mqtt.Message,
 			h.engine.reportSpan(t, &v, at, err)
 			if h.engine.stopped.Err() == nil {
 				release()
+				if err != nil {
+					s.dropped.Add(1)
+				}
 			}
 		})
 		if !ok {

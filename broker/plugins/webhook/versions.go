@@ -37,6 +37,7 @@ func versionGaps(cfg *conf.Result, hasEndpoint func(hook string) bool) (gaps []v
 			v5 = v5 || slices.Contains(d.Client.Versions, 5)
 			v3 = v3 || slices.ContainsFunc(d.Client.Versions, func(level int) bool { return level != 5 })
 		}
+		v3 = v3 || d.HTTP != nil && slices.Contains(broker.Core(cfg).Listeners.ModulesOf(d.HTTP), "http_pub") // a request counts as 3.1.1
 	}
 	for _, name := range pairedHooks {
 		switch m5 := name + "_m5"; {

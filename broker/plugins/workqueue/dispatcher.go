@@ -299,10 +299,12 @@ func (d *dispatcher) settleLocked(now time.Time, settings *active, pool uint64, 
 		return
 	case j.pool != pool || j.serial != x.Serial:
 		return
-	case x.Outcome == expired:
+	case x.Outcome == expired && j.entry.Message.Expired(now):
 		d.queue.counts.expired.Add(1)
 		d.finishLocked(j, "")
 		return
+	case x.Outcome == expired:
+		x.Outcome, x.Reason = skipped, "it has expired by the clock of the worker's node, which is ahead"
 	case x.Outcome == denied:
 		d.denyLocked(now, j, x.Reason)
 		return
@@ -345,7 +347,7 @@ func (d *dispatcher) denyLocked(now time.Time, j *job, reason string) {
 	if j.deniedAt.IsZero() {
 		j.deniedAt = now
 	}
-	if now.Sub(j.deniedAt) >= denyDelay && now.Sub(d.rescued) >= denyDelay && d.deniedJobsBlockLocked(now) {
+	if now.Sub(j.deniedAt) >= denyDelay && now.Sub(d.rescued) >= denyDelay && d.deniedJobsBlockLocked(now) && d.consumer.LetterFits(j.entry, reason) {
 		d.finishLocked(j, reason)
 		return
 	}
@@ -408,10 +410,24 @@ func (d *dispatcher) discardsLocked(now time.Time, settings *active, e spool.Ent
 		d.queue.counts.expired.Add(1)
 		d.discardLocked(e, "")
 	case !settings.selects(e.Message): // the subscribers are authorized for the present topics only
-		d.discardLocked(e, "it does not match the present topics and mountpoint of the queue")
+		d.discardLocked(e, unmatched)
 	default:
 		return false
 	}
+	return true
+}
+
+const unmatched = "it does not match the present topics and mountpoint of the queue"
+
+// waitsLocked reports whether an entry is to become a dead letter, and there is no room for it. It then has the jobs offered again later.
+func (d *dispatcher) waitsLocked(now time.Time, settings *active, e spool.Entry) bool {
+	if settings.selects(e.Message) || e.Message.Expired(now) || d.consumer.LetterFits(e, unmatched) {
+		return false
+	}
+	d.consumer.Fail("jobs do not match the present topics and mountpoint, and the dead letters are too full for them: " +
+		"restore these settings, raise max_bytes, or purge the dead letters")
+	d.due = earliest(d.due, now.Add(minSkipDelay))
+	signal(d.wake)
 	return true
 }
 
@@ -451,7 +467,7 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 		return true
 	}
 	d.returned = slices.DeleteFunc(d.returned, func(j *job) bool {
-		if open() && !j.notBefore.After(now) {
+		if open() && !j.notBefore.After(now) && !d.waitsLocked(now, settings, j.entry) {
 			if d.discardsLocked(now, settings, j.entry) {
 				delete(d.jobs, j.entry.Number)
 				d.spent = append(d.spent, j.memory)
@@ -483,6 +499,9 @@ func (d *dispatcher) takeLocked(now time.Time, settings *active, pool uint64, t 
 			if len(d.fresh) == 0 {
 				return a, nil
 			}
+		}
+		if d.waitsLocked(now, settings, d.fresh[0]) {
+			return a, nil
 		}
 		if e := d.fresh[0]; d.discardsLocked(now, settings, e) || lease(&job{entry: e}) {
 			d.fresh[0], d.fresh = spool.Entry{}, d.fresh[1:]

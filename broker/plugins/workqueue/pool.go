@@ -134,6 +134,9 @@ func (p *pool) maintain(ctx context.Context, now time.Time, calls *sync.WaitGrou
 				p.settleLocked(x, unsent, "")
 			default:
 				p.settleLocked(x, timedOut, fmt.Sprintf("client %q did not acknowledge it within %v", x.to.clientID, timeout))
+				x.to.countLocked(x, -1) // the worker may never answer, and must get other repeated jobs
+				x.grant = grant{}
+				p.changedLocked()
 			}
 		}
 	}

@@ -356,6 +356,54 @@ func TestReload(t *testing.T) {
 	})
 }
 
+// TestReload_DeadLettersAreFull: jobs that no longer match wait rather than displace each other.
+func TestReload_DeadLettersAreFull(t *testing.T) {
+	simulate(t, "queue.q.max_bytes=10kB", func(r *rig) {
+		jobs := int64(0)
+		for ; r.publisher.Publish(packet.Publish{Topic: "jobs/x", QoS: 1, PacketID: 1}) == mqtt.Success; jobs++ {
+		}
+		r.Set("queue.q.topic=other")
+		r.worker(named("w"), 1).Silent(5 * time.Second)
+		r.says("spool show", "too full")
+		r.Set("queue.q.max_bytes=1MB")
+		timetest.Sleep(5 * time.Second)
+		if dead := r.Node.Spool("queue.q").DeadLetters().Stats(); dead.Entries != jobs {
+			t.Errorf("%d jobs have become %+v", jobs, dead)
+		}
+	})
+}
+
+// TestHungLastAttempt: a worker that never answers one job still gets the repetitions of others.
+func TestHungLastAttempt(t *testing.T) {
+	simulate(t, "queue.q.max_attempts=2 queue.q.ack_timeout=10s queue.q.retry_delay=1s", func(r *rig) {
+		w := r.worker(named("w"), 1)
+		for _, job := range []string{"hangs", "next"} {
+			r.publish(job)
+			ack(w, mqtt.UnspecifiedError, r.receive(w, job)...)
+			r.receive(w, job)
+			timetest.Sleep(20 * time.Second)
+		}
+	})
+}
+
+// TestExpiryByAnotherClock plays a pool whose clock is ahead.
+func TestExpiryByAnotherClock(t *testing.T) {
+	simulate(t, "", func(r *rig) {
+		r.publisher.Publish(packet.Publish{Topic: "jobs/x", Payload: []byte("1"), QoS: 1, PacketID: 1, HasMessageExpiry: true, MessageExpiry: 60})
+		synctest.Wait()
+		q := r.plugin.find("q")
+		d := q.part(r.Node).dispatcher
+		a, err := d.serve(t.Context(), &request{Pool: 7, Definition: q.settings.Load().definition, Take: &take{1, []want{{Subscriber: 99, Room: 1}}}})
+		if err == nil {
+			_, err = d.serve(t.Context(), &request{Pool: 7, Report: &report{Results: []result{{Number: a.entries[0].Number, Serial: 1, Outcome: expired}}}})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.receive(r.worker(named("w"), 1), "1")
+	})
+}
+
 // TestLeasesOfOtherNodes plays a pool whose answers are lost, and that then falls silent.
 func TestLeasesOfOtherNodes(t *testing.T) {
 	simulate(t, "queue.q.max_attempts=1", func(r *rig) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -93,7 +94,26 @@ func (r *Registry) resumeEnded() {
 	if r.isClosed() {
 		return
 	}
-	_ = r.Store.Records(store.EndedPrefix, func(name string, value []byte) bool { // after an error they wait for the next start
+	if r.readEndedRecords() == nil {
+		return
+	}
+	r.leavings.Add(1) // see EndedBacklogs
+	go func() {
+		defer r.leavings.Add(-1)
+		for retry.SleepUnless(r.closed, rereadPause) && r.readEndedRecords() != nil {
+		}
+	}()
+}
+
+// rereadPause is the time before a failed read is repeated.
+const rereadPause = time.Second
+
+// errUnread marks the failure of a read, which is repeated.
+var errUnread = errors.New("registry: the backlog cannot be read")
+
+// readEndedRecords is one attempt of resumeEnded.
+func (r *Registry) readEndedRecords() error {
+	return r.Store.Records(store.EndedPrefix, func(name string, value []byte) bool {
 		x := &endedBacklog{name: name}
 		if json.Unmarshal(value, x) != nil {
 			return true
@@ -129,6 +149,8 @@ func (r *Registry) passOnEnded(x *endedBacklog, count func(messages int)) bool {
 		n, err := r.passEndedPage(c, x)
 		count(n)
 		switch {
+		case err == errUnread:
+			retry.SleepUnless(r.closed, rereadPause)
 		case err != nil:
 			return false
 		case x.awaited != nil:
@@ -175,8 +197,11 @@ func (r *Registry) passEndedPage(c *Client, x *endedBacklog) (int, error) {
 	next := x.Backlog
 	next.Messages = cmp.Or(x.pageLimit, next.Messages)
 	page, err := r.firstPage(x.queue(), next)
-	if err != nil || page == nil {
-		return 0, err
+	if err != nil {
+		return 0, errUnread
+	}
+	if page == nil {
+		return 0, nil
 	}
 	if x.OfGroup {
 		page = ofFirstGroup(page)

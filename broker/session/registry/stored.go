@@ -81,9 +81,10 @@ func (r *Registry) readEnded(c *Client, f *followUp, b *store.Batch) {
 	}
 	var first []mqtt.Queued
 	if r.Tenants.Of(c.key.Mountpoint) == nil { // a tenant has memory for one page, however many of its sessions end
-		first, _ = r.firstPage(c.key, l) // unreadable messages are counted
+		var err error
+		first, err = r.firstPage(c.key, l)
 		f.sort(first)
-		if len(first) == 0 || len(first) == l.Messages {
+		if len(first) == 0 && err == nil || len(first) == l.Messages {
 			r.countUnread(c.key, l.Messages-len(first))
 			return
 		}

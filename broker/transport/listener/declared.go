@@ -17,6 +17,14 @@ type Declared struct {
 	HTTP   *HTTP   // nil for MQTT
 }
 
+// ModulesOf returns the names of the modules that an HTTP listener serves. The caller must not change them.
+func (c *Config) ModulesOf(h *HTTP) []string {
+	if len(h.Modules) == 0 {
+		return c.HTTPModules
+	}
+	return h.Modules
+}
+
 // Declared returns all listeners of the configuration, by kind and name.
 func (c *Config) Declared() []Declared {
 	var list []Declared

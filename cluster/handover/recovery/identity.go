@@ -38,9 +38,9 @@ func Identify(n *local.Node) (rejoins bool, err error) {
 		err = datadir.ForgetInbound(n.Store)
 	}
 	if err == nil {
-		b.PutRecord(format.Joining, []byte{1})
-		b.PutRecord(format.Learner, []byte{1})
-		b.PutRecord(format.Identity, self)
+		b.PinRecord(format.Joining, []byte{1})
+		b.PinRecord(format.Learner, []byte{1})
+		b.PinRecord(format.Identity, self)
 		err = n.Commit(&b)
 	}
 	if errors.Is(err, store.ErrFenced) { // a later incarnation can store it

@@ -25,6 +25,7 @@ type removal struct {
 	groups   map[group][]string     // the members among its sessions
 	migrated map[string]bool        // the sessions in subs for which it only forwarded messages
 	records  []string               // the names of its pages in the store
+	unread   bool                   // the pages of earlier incarnations could not be read, so the next one divides the queue
 	// generations has migrator.Epoch of its sessions if the queue is inherited. They may live on, and have had a clean start long before.
 	generations map[string]gossip.Clock
 }
@@ -75,7 +76,9 @@ func (r *Recovery) saveRemoval(n membership.Node, subs []gossip.Record, stayed m
 		x.add(prefix+name, page)
 		return err
 	}); err != nil {
-		r.node.Log.Error("cluster: cannot read the subscriptions of a removed node; messages that wait for it may be dropped", "err", err)
+		r.node.Log.Error("cluster: cannot read the subscriptions of a removed node; the messages for it stay in the store", "err", err,
+			"remedy", "check the disk, and restart this node")
+		x.unread, prefix = true, fmt.Sprint(prefix, r.node.Line(), "-") // new pages must not replace those
 	}
 	for part := range slices.Chunk(subs, subscriptionsPerPage) {
 		name := fmt.Sprint(prefix, len(x.records))

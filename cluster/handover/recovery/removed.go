@@ -213,6 +213,10 @@ func (r *Recovery) Removed(p *peer.Peer) {
 		defer r.emptying.Add(-1)
 		r.members.Retire(p)
 		p.Detach()
+		if x.unread {
+			<-r.node.Context.Done()
+			return
+		}
 		if p.Status().Waiting > 0 && !r.awaitGroups() {
 			return
 		}
