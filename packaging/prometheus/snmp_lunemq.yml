@@ -1188,7 +1188,7 @@ modules:
       - name: lmqWebhookDroppedTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.12.5
         type: counter
-        help: "Notifications dropped because the queue of an endpoint exceeded webhooks.max_waiting or 64 MB. The sum of all rows."
+        help: "Notifications dropped because the queue of an endpoint exceeded webhooks.max_waiting or 64 MB, or because they failed. The sum of all rows."
       - name: lmqWebhookWaitingTotal
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.12.6
         type: gauge
@@ -1261,7 +1261,7 @@ modules:
       - name: lmqWebhookDropped
         oid: 1.3.6.1.4.1.8072.9999.9999.1883.1.12.100.1.10
         type: counter
-        help: "Notifications dropped because the queue of an endpoint exceeded webhooks.max_waiting or 64 MB."
+        help: "Notifications dropped because the queue of an endpoint exceeded webhooks.max_waiting or 64 MB, or because they failed."
         indexes:
           - {labelname: lmqWebhookEndpoint, type: DisplayString}
           - {labelname: lmqWebhookHook, type: DisplayString}
