@@ -203,12 +203,13 @@ func (s *Server) MayRegister(ctx context.Context, d *Listener, chain *hook.Chain
 			Reason: fmt.Sprintf("the login is for the mountpoint %q, but the listener belongs to the tenant %q; use another listener", mod.Key.Mountpoint, own)}, nil
 	}
 	q.Client.Unbound = q.Client.Unbound || !q.Login().Bound
-	return s.checkAccepted(d, q.Client, v, mod)
+	return s.checkAccepted(d, q, v, mod)
 }
 
 // checkAccepted checks a client that a plugin has accepted with v, after the changes of mod, which may be nil.
-func (s *Server) checkAccepted(d *Listener, c *hook.Client, v hook.Verdict,
+func (s *Server) checkAccepted(d *Listener, q *hook.Register, v hook.Verdict,
 	mod *hook.RegisterResult) (hook.Verdict, *hook.RegisterResult) {
+	c := q.Client
 	accepted := &hook.Client{Key: c.Key, Username: c.Username, HasUser: c.HasUser, Proven: true,
 		Version: c.Version, Bridge: c.Bridge, Peer: c.Peer, Listener: c.Listener}
 	if mod != nil {
@@ -216,7 +217,8 @@ func (s *Server) checkAccepted(d *Listener, c *hook.Client, v hook.Verdict,
 			return expiredVerdict(v, mod.Expires), nil
 		}
 		set(&accepted.Key, mod.Key)
-		if d.ClientIDs.FromUsername && accepted.Key.ClientID == c.Key.ClientID && mod.Username != nil && *mod.Username != "" {
+		chosen := accepted.Key.ClientID != c.Key.ClientID || q.Login().HasClientID
+		if d.ClientIDs.FromUsername && !chosen && mod.Username != nil && *mod.Username != "" {
 			accepted.Key.ClientID = *mod.Username
 			own := *mod // a plugin may return the same modifiers for several clients
 			own.Key = new(accepted.Key)
@@ -324,6 +326,9 @@ func (s *Server) MayWill(ctx context.Context, now time.Time, chain *hook.Chain, 
 		set(&will.Expiry, mod.Expiry) // from its publication on
 		set(&will.Delay, mod.WillDelay)
 		m.Expires = time.Time{}
+	}
+	if m.Permit != nil {
+		m.Permit.Diverted = s.diverted(m)
 	}
 	if r := s.divertedRefusal(m); r != nil && r.Code == mqtt.TopicNameInvalid {
 		return nil, hook.Verdict{Decision: hook.Deny, Code: r.Code, Reason: r.Reason, ReasonString: r.Reason}, nil

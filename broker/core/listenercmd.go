@@ -170,6 +170,9 @@ func (ls *Listeners) removeListener(d *openListener) error {
 		return fmt.Errorf("listener %s is running; use listener stop first", d.name)
 	}
 	d.close()
+	if info, is := ls.opened.Load(d.name); is {
+		ls.deleted.Store(info, nil)
+	}
 	for _, n := range []alarm.Name{alarm.CertificateReloadFailed, alarm.CertificateExpiring, alarm.CertificateExpired} {
 		ls.alarms.Clear(n, d.name)
 	}

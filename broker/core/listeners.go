@@ -42,6 +42,8 @@ type Listeners struct {
 	stateChanged        chan struct{} // capacity 1; wakes the watchdog
 	// opened has the *hook.ListenerInfo of each listener for clients that has been opened, by name.
 	opened sync.Map
+	// deleted has those among them that were deleted since, as keys.
+	deleted sync.Map
 	// lastListeners is the last result of listenerRows; never nil.
 	lastListeners atomic.Pointer[[]metric.ListenerRow]
 
@@ -234,7 +236,9 @@ func (ls *Listeners) openLocked(spec listener.Spec, c listener.Client) (*openLis
 	settings.AcceptIdentity.Store(c.AcceptIdentity)
 	d.settings, d.spec.Memory = settings, conn.ListenerMemory{Server: ls.server, Listener: settings}
 	d.spec.OfTenant = func() bool { return ls.server.Tenants.Of(settings.Mountpoint) != nil }
-	ls.opened.Store(spec.Name, &settings.Info)
+	if before, had := ls.opened.Swap(spec.Name, &settings.Info); had {
+		ls.deleted.Delete(before)
+	}
 	serve := func(nc engine.NetConn, p listener.Peer) {
 		peer := &hook.Client{Peer: p.Remote, Username: p.Identity, HasUser: p.Identity != "", Proven: p.Identity != "",
 			Key: mqtt.SessionKey{ClientID: p.ClientID}, Listener: settings.At(p.Local, p.Cert, p.Unbound)}

@@ -748,6 +748,9 @@ func (b *Broker) reauthorizeWill(ctx context.Context, c *registry.Client, info *
 	w := info.Will
 	m, asked := *w.Message, w.Request()
 	m.Mountpoint, m.Topic, m.QoS, m.Retain = key.Mountpoint, asked.Topic, asked.QoS, asked.Retain
+	if _, _, open := b.Router.SplitDiverted(m.Topic); !open && m.Permit != nil && m.Permit.Diverted {
+		m.Topic = m.Permit.Request.Topic
+	}
 	v, _ := b.Server.MayPublish(ctx, b.Server.ChainOf(client),
 		&hook.Publish{Client: client, Message: &m, Will: true, Again: true, WillDelay: w.Delay, WillExpiry: w.Expiry})
 	if v.Decision != hook.OK && b.Server.IsFinal(&v) {

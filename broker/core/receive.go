@@ -38,6 +38,9 @@ func (ls *Listeners) ChecksUsers() bool {
 
 // BindClientIDs reports whether there are listeners for a mountpoint, and all have use_username_as_clientid.
 func (ls *Listeners) BindClientIDs(mountpoint string) bool {
-	list := slices.DeleteFunc(ls.infos(), func(l *hook.ListenerInfo) bool { return l.Mountpoint != mountpoint })
+	list := slices.DeleteFunc(ls.infos(), func(l *hook.ListenerInfo) bool {
+		_, deleted := ls.deleted.Load(l)
+		return deleted || l.Mountpoint != mountpoint
+	})
 	return len(list) > 0 && !slices.ContainsFunc(list, func(l *hook.ListenerInfo) bool { return !l.UsernameAsID })
 }

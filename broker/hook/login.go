@@ -10,6 +10,8 @@ import (
 
 // Login says who has vouched for a client. Together with the client's names it makes the mqtt.Principal.
 type Login struct {
+	// HasClientID is set if the credential determines the client identifier, so that use_username_as_clientid does not replace it.
+	HasClientID bool
 	// Source is mqtt.Identity.Source; "" = the name of the plugin. A plugin with several independent sources names them
 	// PLUGIN.NAME.
 	Source     string

@@ -95,4 +95,5 @@ type Permit struct {
 	Grants      string     `json:",omitempty"` // see acl.Grants.Encode
 	Certificate string     `json:",omitempty"` // see hook.Client.Fingerprint
 	ByRules     bool       // an ACL has permitted it, not a hook
+	Diverted    bool       `json:",omitempty"` // it is a will whose prefix was diverted when it was accepted
 }

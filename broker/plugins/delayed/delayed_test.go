@@ -225,6 +225,8 @@ func TestWillOutlastsTheSetting(t *testing.T) {
 		sub.Subscribe(mqtt.AtLeastOnce, "#")
 		c, _ := b.Connect(packet.Connect{ClientID: "c", CleanStart: true, Will: &packet.Will{Topic: prefix + "5/status", Payload: []byte("gone"), QoS: 1}})
 		b.Set("delayed.enabled=off")
+		b.Server.GrantsChanged(mqtt.SessionKey{ClientID: "c"})
+		synctest.Wait()
 		c.Close()
 		expect(t, sub, "status=gone", time.Now().Add(5*time.Second))
 	})

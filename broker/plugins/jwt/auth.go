@@ -45,7 +45,7 @@ func (a authenticator) AuthOnRegister(ctx context.Context, r *hook.Register) (ho
 			return v, nil
 		}
 	}
-	r.Vouch(hook.Login{Source: l.provider.rule(""), Bound: l.provider.Mountpoint != ""})
+	r.Vouch(hook.Login{Source: l.provider.rule(""), Bound: l.provider.Mountpoint != "", HasClientID: l.provider.ClientID != ""})
 	result := &hook.RegisterResult{Username: &l.username, Grants: l.grants, Expires: l.expires}
 	if l.key != r.Client.Key {
 		result.Key = &l.key

@@ -437,3 +437,11 @@ func TestUsernameAsClientID(t *testing.T) {
 		}
 	}
 }
+
+func TestUsernameAsClientID_TokenHasItsOwn(t *testing.T) {
+	b := start(t, "jwt.a.secret="+secret, "jwt.a.client_id=${dev}", "listener.tcp.default.use_username_as_clientid=on")
+	b.Connect(withPassword(valid(`"dev":"admin"`))) // the name that the client sends
+	if b.Registry.Get(mqtt.SessionKey{ClientID: "admin"}) == nil {
+		t.Error("it has another client identifier")
+	}
+}

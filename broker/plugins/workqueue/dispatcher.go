@@ -70,6 +70,7 @@ type dispatcher struct {
 	due      time.Time            // the next end of a delay; zero = none
 	rescued  time.Time            // when a denied job was last completed
 	examined time.Time            // when blocked was set
+	reported time.Time            // see reportFullLocked
 	blocked  bool                 // see deniedJobsBlockLocked
 
 	spent   []*ledger.Hold // the memory of the finished jobs that are not removed yet
@@ -347,9 +348,13 @@ func (d *dispatcher) denyLocked(now time.Time, j *job, reason string) {
 	if j.deniedAt.IsZero() {
 		j.deniedAt = now
 	}
-	if now.Sub(j.deniedAt) >= denyDelay && now.Sub(d.rescued) >= denyDelay && d.deniedJobsBlockLocked(now) && d.consumer.LetterFits(j.entry, reason) {
-		d.finishLocked(j, reason)
-		return
+	if now.Sub(j.deniedAt) >= denyDelay && now.Sub(d.rescued) >= denyDelay && d.deniedJobsBlockLocked(now) {
+		if d.consumer.LetterFits(j.entry, reason) {
+			d.finishLocked(j, reason)
+			return
+		}
+		d.reportFullLocked(now, "jobs that no worker may receive block the queue, and the dead letters are too full for them: "+
+			"grant the permission, raise max_bytes, or purge the dead letters")
 	}
 	if j.avoid == nil {
 		j.avoid = map[uint64]time.Time{}
@@ -424,11 +429,19 @@ func (d *dispatcher) waitsLocked(now time.Time, settings *active, e spool.Entry)
 	if settings.selects(e.Message) || e.Message.Expired(now) || d.consumer.LetterFits(e, unmatched) {
 		return false
 	}
-	d.consumer.Fail("jobs do not match the present topics and mountpoint, and the dead letters are too full for them: " +
+	d.reportFullLocked(now, "jobs do not match the present topics and mountpoint, and the dead letters are too full for them: "+
 		"restore these settings, raise max_bytes, or purge the dead letters")
 	d.due = earliest(d.due, now.Add(minSkipDelay))
 	signal(d.wake)
 	return true
+}
+
+// reportFullLocked makes text the spool's last error, at most once a second.
+func (d *dispatcher) reportFullLocked(now time.Time, text string) {
+	if now.Sub(d.reported) >= time.Second {
+		d.reported = now
+		d.consumer.Fail(text)
+	}
 }
 
 // takeLocked leases jobs: first those that were returned, then new ones.

@@ -123,7 +123,7 @@ func (t *tapTable) diverter(name string) *Tap {
 
 // takes reports whether a tap, which may be nil, diverts a message that has its prefix.
 func (x *Tap) takes(m *mqtt.Message) bool {
-	return x != nil && (!x.Closed || m.Permit != nil && !strings.HasPrefix(m.Permit.Request.Topic, x.Prefix))
+	return x != nil && (!x.Closed || m.Permit != nil && m.Permit.Diverted)
 }
 
 // Diverts reports whether m goes to a tap with a Prefix, and nowhere else.

@@ -72,9 +72,11 @@ func (r *Recovery) saveRemoval(n membership.Node, subs []gossip.Record, stayed m
 	x.generations = map[string]gossip.Clock{}
 	if err := r.node.EachRecord(prefix, func(name string, value []byte) error {
 		var page removalPage
-		err := wire.Unmarshal(value, &page)
+		if err := wire.Unmarshal(value, &page); err != nil { // a restart would not help
+			r.node.Log.Error("cluster: a record with subscriptions of a removed node is damaged; messages for these are dropped", "err", err)
+		}
 		x.add(prefix+name, page)
-		return err
+		return nil
 	}); err != nil {
 		r.node.Log.Error("cluster: cannot read the subscriptions of a removed node; the messages for it stay in the store", "err", err,
 			"remedy", "check the disk, and restart this node")

@@ -213,7 +213,7 @@ func (r *Recovery) Removed(p *peer.Peer) {
 		defer r.emptying.Add(-1)
 		r.members.Retire(p)
 		p.Detach()
-		if x.unread {
+		if x.unread && p.Status().Waiting > 0 {
 			<-r.node.Context.Done()
 			return
 		}
