@@ -157,7 +157,7 @@ func TestRetain_DeleteAll(t *testing.T) {
 	for _, name := range []string{"!", "$SYS/a", "$a", "$a/b", "$ab/c/d", "b"} {
 		b.Router.Retained().Put(&mqtt.Message{Mountpoint: "m", Topic: name, Payload: []byte("x")})
 	}
-	want := "2 deleted\n# does not match topics that begin with $; to delete these too, use \"$a/#\" and \"$ab/#\"\n"
+	want := "2 deleted\nthe filter # does not match topics that begin with $; to delete these too, use topic='$a/#' and topic='$ab/#'\n"
 	if got := b.Admin("retain delete topic=# --mountpoint=m --yes"); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/lunemq/lunemq/broker/mqtt/topic"
 	"github.com/lunemq/lunemq/broker/routing/retain"
 	"github.com/lunemq/lunemq/broker/store"
+	"github.com/lunemq/lunemq/telemetry/alarm"
 )
 
 // deleteRetained implements retain delete.
@@ -136,11 +137,11 @@ func (rc retainedCommands) unmatched(mountpoint, filter string) string {
 	var rest []string
 	for _, level := range rc.router.retained.ReservedRoots(mountpoint, preview) {
 		if level != "$SYS" {
-			rest = append(rest, fmt.Sprintf("%.64q", level+"/#"))
+			rest = append(rest, "topic="+alarm.Quote(level+"/#"))
 		}
 	}
 	if len(rest) == 0 {
 		return ""
 	}
-	return "\n# does not match topics that begin with $; to delete these too, use " + strings.Join(rest, " and ")
+	return "\nthe filter # does not match topics that begin with $; to delete these too, use " + strings.Join(rest, " and ")
 }
